@@ -209,6 +209,7 @@ class _ExpiryRun:
         bounds = {
             "from": {"time": format_time(read_time(since))},
             "to": {"time": format_time(read_time(until))},
+            "readToEnd": False,
         }
         source = {"topic": "replayed", "archive": {"name": "main"}, "range": bounds}
         await self.create(

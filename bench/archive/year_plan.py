@@ -93,7 +93,8 @@ async def _plan_hour(store: WatchedStore, since_ms: int, first: int) -> tuple[fl
     since, until = (
         {"time": datetime.fromtimestamp(ms / 1000, UTC).isoformat()} for ms in (since_ms, since_ms + HOUR_MS)
     )
-    source = {"topic": "topic-0", "archive": {"name": "main"}, "range": {"from": since, "to": until}}
+    bounds = {"from": since, "to": until, "readToEnd": False}  # so that the plan and the grant cover only that hour
+    source = {"topic": "topic-0", "archive": {"name": "main"}, "range": bounds}
     with operator.network.installed(), _collect_as_operator():
         began, began_cpu = time.monotonic(), time.process_time()
 

@@ -176,17 +176,17 @@ async def test_a_search_can_start_at_the_offsets_in_a_groups_snapshot(searched: 
     assert f"--from snapshot:board@{taken.year}-" in found.stderr
 
 
-async def test_a_search_stops_reading_soon_after_its_end_time_like_a_replay_and_reports_this(
+async def test_a_search_reads_to_the_end_unless_it_is_asked_to_stop_soon_after_its_end_time(
     searched: Searched,
 ) -> None:
     large = [batch(first, 5, "x" * 100_000) for first in range(100, 200, 5)]
     await raw_producer.produce(searched.session.admin, {searched.place(0): large})
-    early = await resolve_range(searched.session, searched.topic, None, "2013-02-01T00:10:00Z")
+    early = await resolve_range(searched.session, searched.topic, None, "2013-02-01T00:10:00Z", read_to_end=False)
     assert early.spans == (PartitionSpan(0, 0, 70), PartitionSpan(1, 0, 70))
     assert "--read-to-end" in early.notes[0]
     assert not early.grows
-    whole = await resolve_range(searched.session, searched.topic, None, "2013-02-01T00:10:00Z", read_to_end=True)
-    assert (whole.offsets, whole.notes) == (300, ())
+    whole = await resolve_range(searched.session, searched.topic, None, "2013-02-01T00:10:00Z")
+    assert (whole.spans[0], whole.notes) == (PartitionSpan(0, 0, 200), ())
 
 
 async def test_an_open_transaction_limits_the_range_and_is_reported(searched: Searched) -> None:

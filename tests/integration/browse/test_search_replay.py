@@ -78,7 +78,7 @@ def draw_trial(number: int) -> Trial:
         ["--exclude-replayed"],
     )
     flags = [word for some in chance.sample(conditions, chance.choice((0, 1, 1, 2, 2, 3))) for word in some]
-    return Trial(case, era_ms, [*flags, "--read-to-end"] if case.read_to_end else flags)
+    return Trial(case, era_ms, flags if case.read_to_end else [*flags, "--no-read-to-end"])
 
 
 def search(name: str, trial: Trial, config: Path) -> None:
@@ -94,7 +94,7 @@ def search(name: str, trial: Trial, config: Path) -> None:
     for record in map(json.loads, searched.stdout.splitlines()):
         trial.found.setdefault(record["partition"], []).append(record["offset"])
     assert searched.stderr.splitlines()[-1].startswith("found "), searched.stderr
-    has_gap = any(gap in searched.stderr for gap in ("can't be evaluated", "a transaction is open", "is deleted"))
+    has_gap = any(gap in searched.stderr for gap in ("can't be evaluated", "is deleted"))
     assert searched.exit_code == (3 if has_gap else 0 if trial.found else 1)
     assert totals["matches"] == sum(map(len, trial.found.values()))
     trial.spans, printed = totals["range"]["partitions"], totals["replayCommand"]
@@ -116,6 +116,9 @@ async def test_the_printed_command_replays_exactly_what_was_found(broker: KafkaC
     try:
         writer.create(cases)
         written = await writer.write(session.admin, cases, {name: trial.era_ms for name, trial in named.items()})
+        # A replay waits for an open transaction, whereas a search ends before it.
+        await writer.end_open(session.admin, commit=True)
+        writer.read_settled(list(map(source_of, named)))
         writer.settle(cases, written)
         writer.compact([name for name, case in cases.items() if case.compacted])
         for name, trial in named.items():

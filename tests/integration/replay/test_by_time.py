@@ -113,18 +113,29 @@ def test_a_record_with_a_later_timestamp_hides_none_of_the_older_records_that_fo
     assert seen == [round_to_ms(time) for time in times]
 
 
-def test_a_large_ordered_topic_is_read_only_slightly_past_the_range_and_the_plan_reports_this(
+def test_a_large_ordered_topic_is_read_to_its_end_unless_the_spec_is_content_with_samples(
     kafka: KafkaCluster, tmp_path: Path
 ) -> None:
     source = make_topic(kafka)
     times = [FEBRUARY + timedelta(hours=number) for number in range(2000)]
     write(kafka, source, times, together=10, size=5000)
-    partition, seen = replayed(kafka, tmp_path, source, FEBRUARY, MARCH)
+    partition, seen = replayed(kafka, tmp_path, source, FEBRUARY, MARCH, readToEnd=False)
     assert len(seen) == 28 * 24
     assert partition.unread_from == partition.end <= 28 * 24 * 1.05
-    everything, again = replayed(kafka, tmp_path, source, FEBRUARY, MARCH, readToEnd=True)
+    everything, again = replayed(kafka, tmp_path, source, FEBRUARY, MARCH)
     assert (everything.end, everything.unread_from) == (2000, None)
     assert again == seen
+
+
+def test_a_record_that_arrived_long_after_the_range_is_copied(kafka: KafkaCluster, tmp_path: Path) -> None:
+    source = make_topic(kafka)
+    times = [FEBRUARY + timedelta(hours=number) for number in range(2000)]
+    late = FEBRUARY + timedelta(minutes=1)
+    write(kafka, source, [*times[:1501], late, *times[1501:]], together=10, size=5000)
+
+    _, seen = replayed(kafka, tmp_path, source, FEBRUARY, MARCH)
+
+    assert seen == [round_to_ms(time) for time in (*times[: 28 * 24], late)]
 
 
 def test_a_group_starts_at_the_first_record_of_a_time_and_not_at_a_marker(kafka: KafkaCluster) -> None:

@@ -89,6 +89,7 @@ class Case:
     end: Bound | None = None
     lateness: int = 3600
     read_to_end: bool = False
+    """Whether ``readToEnd`` is left at its default. Most cases set it to false, which has the more intricate rules."""
     chosen: tuple[int, ...] = ()
     overrides: tuple[Override, ...] = ()
     select: Mapping[str, Any] | None = None
@@ -149,8 +150,8 @@ def manifest(case: Case, name: str, source: str, target: str, era_ms: int, now: 
         return ({"from": bound(start)} if start else {}) | ({"to": bound(end)} if end else {})
 
     chosen: dict[str, Any] = bounds(case.start, case.end) | {"latenessSeconds": case.lateness}
-    if case.read_to_end:
-        chosen["readToEnd"] = True
+    if not case.read_to_end:
+        chosen["readToEnd"] = False
     if case.chosen:
         chosen["partitions"] = list(case.chosen)
     if case.overrides:

@@ -24,7 +24,8 @@ class Written:
 
     @property
     def committed(self) -> bool:
-        return self.end in (End.PLAIN, End.COMMITTED)
+        """Whether consumers get it. A transaction that is open during planning is committed afterwards."""
+        return self.end in (End.PLAIN, End.COMMITTED, End.OPEN)
 
     @property
     def timestamp(self) -> int:
@@ -55,8 +56,6 @@ class Source:
     records: Sequence[Written]
     first: Mapping[int, int]
     """First offset that is left, by partition."""
-    stable: Mapping[int, int]
-    """First offset of a transaction that is open, in partitions with such."""
     era_ms: int
 
 
@@ -64,8 +63,6 @@ def in_range(case: Case, source: Source, record: Written) -> bool:
     """Whether a record belongs to the range."""
     number = record.partition
     if number not in case.wanted or not record.committed or record.offset < source.first.get(number, 0):
-        return False
-    if record.offset >= source.stable.get(number, record.offset + 1):
         return False
     start, end = case.bounds(number)
 
@@ -114,14 +111,12 @@ def unfair(case: Case, source: Source, unread: Mapping[int, int]) -> list[str]:
 
 def _unfair(case: Case, source: Source, number: int, offset: int) -> Iterator[str]:
     _, end = case.bounds(number)
-    stable = source.stable.get(number)
     behind = [r for r in source.records if r.partition == number and r.offset >= offset]
-    behind = [r for r in behind if stable is None or r.offset < stable]
     if end is None or end.by == "offset":
         yield "and its range doesn't end by time"
         return
     if case.read_to_end:
-        yield "in spite of readToEnd"
+        yield "although readToEnd isn't false"
     if (size := sum(r.size for r in behind)) <= SMALL:
         yield f"with only {size} bytes behind it"
     late = [r for r in behind if r.timestamp - source.era_ms >= end.value + case.lateness * 1000]

@@ -96,7 +96,7 @@ class Trials:
             gc.unfreeze()  # what workers have frozen, each as if the process were its own
             copies = writer.read_copies(list(named))
             for name, outcome in outcomes.items():
-                source = Source(source_of(name), written[name], first[name], open_since(written[name]), eras[name])
+                source = Source(source_of(name), written[name], first[name], eras[name])
                 _judge(outcome, name, source, copies[name])
             await writer.forget(admin, named)
         finally:
@@ -110,19 +110,23 @@ class Trials:
     async def _replay(self, admin: KafkaAdmin, outcomes: Mapping[str, Outcome], eras: Mapping[str, int]) -> None:
         turns = asyncio.Semaphore(_AT_ONCE)
 
-        async def one(name: str, outcome: Outcome) -> None:
+        now = datetime.now(UTC)
+        jobs = {
+            name: parse(manifest(outcome.case, name, source_of(name), target_of(name), eras[name], now))
+            for name, outcome in outcomes.items()
+        }
+
+        async def one(name: str, step: Callable[[KafkaAdmin, ReplayJob, Outcome], Awaitable[None]]) -> None:
             async with turns:
                 try:
-                    await self._copy(admin, name, outcome, eras[name])
+                    await step(admin, jobs[name], outcomes[name])
                 except (ReplayError, AssertionError) as error:
-                    outcome.trouble.append(f"it ended with {type(error).__name__}: {error}")
+                    outcomes[name].trouble.append(f"it ended with {type(error).__name__}: {error}")
 
-        await asyncio.gather(*(one(name, outcome) for name, outcome in outcomes.items()))
-
-    async def _copy(self, admin: KafkaAdmin, name: str, outcome: Outcome, era_ms: int) -> None:
-        now = datetime.now(UTC)
-        job = parse(manifest(outcome.case, name, source_of(name), target_of(name), era_ms, now))
-        await self.copy(admin, job, outcome, now)
+        await asyncio.gather(*(one(name, partial(self._plan, now=now)) for name in outcomes))
+        # The cases share their open transactions, and workers wait for these.
+        await self._writer.end_open(admin, commit=True)
+        await asyncio.gather(*(one(name, self._run_plan) for name in outcomes))
 
     async def copy(
         self,
@@ -133,8 +137,17 @@ class Trials:
         declared: DeclaredDelivery | None = None,
     ) -> None:
         """As the operator does it: look, plan, commit where workers begin, and run these."""
-        case = outcome.case
+        await self._plan(admin, job, outcome, now, declared)
+        await self._run_plan(admin, job, outcome)
 
+    async def _plan(
+        self,
+        admin: KafkaAdmin,
+        job: ReplayJob,
+        outcome: Outcome,
+        now: datetime,
+        declared: DeclaredDelivery | None = None,
+    ) -> None:
         async def source() -> KafkaAdmin:
             return admin
 
@@ -144,7 +157,12 @@ class Trials:
             outcome.trouble.append(f"refused: {planned.refusal}")
             return
         # What workers are told comes out of the ledger.
-        plan = outcome.plan = ReplayPlan.model_validate(planned.plan.manifest())
+        outcome.plan = ReplayPlan.model_validate(planned.plan.manifest())
+
+    async def _run_plan(self, admin: KafkaAdmin, job: ReplayJob, outcome: Outcome) -> None:
+        case, plan = outcome.case, outcome.plan
+        if plan is None:
+            return
         await _patiently(partial(commit_starts, admin, lambda: None, run_name_of(job), shard_starts(job, plan)))
         limits = {topic: await batch_limit(admin, topic) for topic in written_topics(job.spec)}
         route = AccessRoute(access=KafkaAccess(tuple(self._kafka.bootstrap.split(","))), own=True)
@@ -182,8 +200,10 @@ async def _patiently[T](act: Callable[[], Awaitable[T]]) -> T:
 
 
 def _left(written: Sequence[Written], left: Mapping[int, Sequence[tuple[int, Content]]]) -> list[Written]:
-    """Records that compaction has left, and what isn't committed, which no consumer reads."""
+    """Records that compaction has left, and those that no consumer could read: aborted ones, or held back ones."""
     there = {(number, offset) for number, of in left.items() for offset, _ in of}
+    stable = open_since(written)
+    there |= {(one.partition, one.offset) for one in written if one.offset >= stable.get(one.partition, one.offset + 1)}
     return [one for one in written if not one.committed or (one.partition, one.offset) in there]
 
 

@@ -193,11 +193,14 @@ class Writer:
             consumer.close()
         return found
 
+    async def end_open(self, admin: KafkaAdmin, *, commit: bool) -> None:
+        """End the transactions that were left open."""
+        while self._open:
+            await raw_producer.end(admin, self._open.pop(), commit=commit)
+
     async def forget(self, admin: KafkaAdmin, names: Iterable[str]) -> None:
         """End what is open, and delete the topics of these cases."""
-        for producer in self._open:
-            await raw_producer.end(admin, producer, commit=False)
-        self._open.clear()
+        await self.end_open(admin, commit=False)
         topics = [of(name) for name in names for of in (source_of, target_of)]
         for done in self._admin.delete_topics(topics, operation_timeout=60).values():
             done.result(60)

@@ -131,7 +131,7 @@ def test_a_replay_of_a_lost_kafkas_topic_ends_where_the_archive_does_and_names_t
         simulation.replays.replay(source="orders", span="all", option="none", skips=True, then=20)
         status = simulation.get_status(simulation.replays.all[0].key)
         assert (status["phase"], status["progress"]["records"]) == ("Completed", 4)
-        assert "Kafka has a new topic orders" in texts_of(status, WarningCode.OTHER_TOPIC_UNREAD)[0]
+        assert "Kafka has a new topic orders" in texts_of(status, WarningCode.OTHER_TOPIC_LEFT_OUT)[0]
 
 
 def test_a_restore_whose_positions_have_expired_ends_when_it_is_begun_again_as_its_message_says():

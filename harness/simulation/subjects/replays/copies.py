@@ -239,8 +239,8 @@ class Copies(Subject):
             return RANGES[span]
         today = self.simulation.now // DAY * DAY
         start, end, later = (
-            {"time": datetime.fromtimestamp(today + days * DAY, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
-            for days in range(3)
+            {"time": datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
+            for seconds in (today, today + DAY, self.simulation.now + DAY)
         )
         if span == "today":
             return {"from": start, "to": end}

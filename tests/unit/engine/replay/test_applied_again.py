@@ -223,7 +223,7 @@ async def test_a_warning_that_was_seen_to_is_gone_when_the_replay_goes_on(world:
     world.job.apply(uid="0", source=source)
     await world.job.reconcile(2)
     (refuses,) = texts_of(world.job.status, WarningCode.TIMESTAMPS_REJECTED)
-    (ends,) = texts_of(world.job.status, WarningCode.END_NOT_REACHED)
+    (ends,) = texts_of(world.job.status, WarningCode.END_AFTER_LATEST)
     world.traces.at(50, 50, 50)
     await delete(world)
     world.kafka.set_config("target", {"message.timestamp.after.max.ms": 10**9})

@@ -94,8 +94,8 @@ async def archive_deleted(archive, name="gone", days=3):
     return topic_id
 
 
-def read_from(topic="source", start=None, end=None, archive=ARCHIVE, **more):
-    bounds = {name: bound for name, bound in (("from", start), ("to", end)) if bound}
+def read_from(topic="source", start=None, end=None, archive=ARCHIVE, *, to_end=None, **more):
+    bounds = {name: value for name, value in (("from", start), ("to", end), ("readToEnd", to_end)) if value is not None}
     return {"source": {"topic": topic, "archive": archive, "range": bounds, **more}}
 
 
@@ -150,7 +150,7 @@ async def test_a_replay_runs_from_the_archive_into_the_live_log_and_its_end_take
 @pytest.mark.parametrize(
     ("start", "end", "expected"),
     [
-        (days_ago(98, 3), days_ago(96, 5), (23, 50)),
+        (days_ago(98, 3), days_ago(96, 5), (23, 100)),
         ({"ago": "97d"}, None, (30, 100)),
         ({"ago": "2d"}, None, (80, 100)),
         ({"offset": 15}, {"offset": 90}, (15, 90)),
@@ -167,7 +167,7 @@ async def test_a_range_by_time_reads_on_to_a_record_that_came_days_late(world, a
     topic_id = await archive_source(world, archive, 6, kafka_from=0)
     archive.append(topic_id, 0, [ArchivedRecord(b"late", b"{}", NOW_MS - 100 * DAY_MS)])
     await fill(archive, topic_id, 1)
-    frozen = await plan(world, **read_from(end=days_ago(99, -1)))
+    frozen = await plan(world, **read_from(end=days_ago(99, -1), to_end=False))
     assert [p["end"] for p in frozen["partitions"]] == [61, 20, 20]
     assert [p["unreadFrom"] for p in frozen["partitions"]] == [61, 20, 20]  # a batch may hide another
 
@@ -181,7 +181,7 @@ async def test_an_hour_is_planned_without_reading_the_commits_of_other_times(wor
     await archive.catalog.refresh()
     await archive.catalog.summarize()
     archive.bucket.requests.clear()
-    frozen = await plan(world, clusterRef=OWN, **read_from("gone", days_ago(99), days_ago(99, 60)))
+    frozen = await plan(world, clusterRef=OWN, **read_from("gone", days_ago(99), days_ago(99, 60), to_end=False))
     assert list_ranges(frozen) == {(144, 156)}
     read = {name for _, name in archive.bucket.requests}
     assert len([name for name in read if name.startswith("packs/")]) <= 3, "the first record, and the range's ends"
@@ -207,6 +207,31 @@ async def test_a_range_that_may_have_had_records_in_a_gap_is_refused(world, arch
 async def test_a_gap_outside_of_the_range_does_no_harm(world, archive):
     await make_gap(world, archive)
     assert WarningCode.ARCHIVE_GAPS not in codes_of(await plan(world, **read_from(start=days_ago(96))))
+
+
+async def test_a_range_by_time_is_read_up_to_a_gap_that_follows_later_records(world, archive):
+    await make_gap(world, archive)
+
+    frozen = await plan(world, **read_from(end=days_ago(99, -120)))
+
+    assert [(p["end"], p.get("unreadFrom")) for p in frozen["partitions"]] == [(100, None), (30, 30), (100, None)]
+    assert WarningCode.LATE_RECORDS_UNREAD in codes_of(frozen)
+
+
+async def test_with_skip_late_records_are_also_looked_for_behind_a_gap(world, archive):
+    await make_gap(world, archive)
+
+    frozen = await plan(world, **read_from(end=days_ago(99, -120), onExpired="Skip"))
+
+    assert list_ranges(frozen) == {(0, 100)}
+
+
+async def test_a_gap_that_no_later_record_precedes_refuses_a_range_by_time(world, archive):
+    await make_gap(world, archive)
+
+    message = await refuse(world, **read_from(end=days_ago(98, 120)))
+
+    assert "nothing shows that their records were outside the range's times" in message
 
 
 async def test_with_skip_gaps_and_expired_offsets_stay_in_the_range_so_that_workers_count_them(world, archive):
@@ -240,7 +265,18 @@ async def test_tombstones_that_the_archive_may_have_missed_are_told(world, archi
     topic_id = await archive_source(world, archive)
     archive.add_gap(Gap(PartitionId(topic_id, 0), 10, 20, GapCause.COMPACTED))
     await archive.commit()
-    assert WarningCode.TOMBSTONES_MISSING in codes_of(await plan(world, **read_from()))
+    assert WarningCode.TOMBSTONES_MAY_BE_MISSING in codes_of(await plan(world, **read_from()))
+
+
+async def test_a_compacted_target_is_refused_if_the_archive_may_have_missed_tombstones(world, archive):
+    topic_id = await archive_source(world, archive)
+    archive.add_gap(Gap(PartitionId(topic_id, 0), 10, 20, GapCause.COMPACTED))
+    await archive.commit()
+    world.kafka.set_config("target", {"cleanup.policy": "compact"})
+
+    message = await refuse(world, ordering="AcceptReordering", **read_from())
+
+    assert "spec.accept: [TombstonesMissing]" in message
 
 
 @pytest.mark.parametrize("cause", ["a later base", "a writer that is behind", None])
@@ -253,7 +289,7 @@ async def test_tombstones_that_the_chosen_copies_or_kafka_may_lack_are_told(worl
     archive.positions = {place: at._replace(caught_up_ms=caught_up_ms) for place, at in archive.positions.items()}
     await archive.commit(compacted={topic_id: DAY_MS})
     codes = codes_of(await plan(world, **read_from()))
-    assert (WarningCode.TOMBSTONES_MISSING in codes) == bool(cause)
+    assert (WarningCode.TOMBSTONES_MAY_BE_MISSING in codes) == bool(cause)
 
 
 async def test_a_deleted_topic_is_replayed_without_its_name_in_kafka(world, archive):
@@ -275,9 +311,9 @@ async def test_a_range_that_reaches_into_an_earlier_topic_of_the_name_is_told_wi
 
     assert await refuse(world, uid="everything", clusterRef=OWN, **read_from()) == message
 
-    frozen = await plan(world, uid="2", clusterRef=OWN, **read_from(onExpired="Skip"))
+    frozen = await plan(world, uid="2", clusterRef=OWN, **read_from(archive={**ARCHIVE, "topicId": live}))
     assert frozen["sourceTopicId"] == live
-    assert any(previous in text for text in texts_of(frozen, WarningCode.OTHER_TOPIC_UNREAD))
+    assert any(previous in text for text in texts_of(frozen, WarningCode.OTHER_TOPIC_LEFT_OUT))
 
     frozen = await plan(world, uid="3", clusterRef=OWN, **read_from(start={"ago": "95d"}))
     assert WarningCode.OTHER_TOPIC_UNREAD not in codes_of(frozen)
@@ -334,7 +370,7 @@ async def test_a_time_before_the_archives_beginning_is_refused_also_if_no_record
 async def test_without_the_live_topic_the_newest_is_read_and_the_plan_says_so(world, archive):
     await archive_deleted(archive, "source")
     newest = await archive_deleted(archive, "source")
-    frozen = await plan(world, clusterRef=OWN, **read_from(onExpired="Skip"))
+    frozen = await plan(world, clusterRef=OWN, accept=["OtherTopicUnread"], **read_from())
     assert frozen["sourceTopicId"] == newest
     assert warn_of_unarchived_topic("source", find_topic_id(world, "source")) in warnings_of(frozen)
 

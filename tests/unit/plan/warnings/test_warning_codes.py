@@ -17,7 +17,7 @@ from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.records.offset_at_time import OlderRecords
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets
 from sluice.plan.replay.planning.frozen_plan import empty_plan
-from sluice.plan.replay.planning.plan_input import Incarnation, OpenTransaction
+from sluice.plan.replay.planning.plan_input import Incarnation
 from sluice.plan.replay.planning.schema_conversion import ChangeVerdict, SchemaDifference
 from sluice.plan.replay.rewind.active_clients import describe_other_clients
 from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings, translate_released_warning, with_warnings
@@ -48,7 +48,6 @@ SAMPLES = {
     "Sequence[SchemaDifference]": [DIFFERENCE],
     "Sequence[Gap]": [Gap(PartitionId("id", 0), 5, 9, GapCause.EXPIRED)],
     "Sequence[Incarnation]": [Incarnation("id", {0: (0, 1000)})],
-    "Sequence[OpenTransaction]": [OpenTransaction(0, 77, 900, 0)],
     "SharedOffsets": SharedOffsets(job="shop/first", target="orders", when="by noon", copied=5),
     "ActiveClients": describe_other_clients("billing", [PLACE]),
     "Snapshot": Snapshot(name="nightly", group="billing", taken_at="2026-11-24T10:00:00Z", topic_ids={}, positions={}),

@@ -1,7 +1,7 @@
 """Plans a replay from an archive: which topic id it reads, who may read it, and which offsets are missing."""
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -188,8 +188,10 @@ def list_archive_warnings(
         is_table = "compact" in observed.target_config.get("cleanup.policy", "")
         warnings.append(warn_of_revived_keys(compacted) if is_table else warn_of_missing_tombstones(compacted))
     if others := _find_reached(asked, archived):
-        if spec.archive is not None and spec.archive.topic_id is None:
-            warnings.append(warn_of_unchosen_topic(name, others, _advise_on_others(asked, archived.chosen, others)))
+        since = min((round_to_ms(bounds.from_time) for bounds in asked.values() if bounds.from_time), default=0)
+        lacking = [other for other in others if _has_other_records(other, archived.chosen, asked, since)]
+        if lacking and spec.archive is not None and spec.archive.topic_id is None:
+            warnings.append(warn_of_unchosen_topic(name, lacking, _advise_on_others(archived.chosen, lacking, since)))
         else:
             warnings.append(warn_of_other_archived_topics(name, archived.chosen.topic_id, others))
     known_ids = {observed.target.id, archived.chosen.topic_id, *(other.topic_id for other in archived.others)}
@@ -258,11 +260,24 @@ def warn_of_unarchived_topic(topic: str, topic_id: str) -> str:
     return f"Kafka has a new topic {topic} (id {topic_id}) that isn't archived, which this replay doesn't read"
 
 
-def _advise_on_others(asked: Mapping[int, AskedBounds], own: Incarnation, others: Sequence[Incarnation]) -> str:
+def _has_other_records(other: Incarnation, own: Incarnation, partitions: Container[int], since_ms: int) -> bool:
+    """Whether ``other``, an archived topic of the same name, has records from ``since_ms`` on that ``own`` lacks.
+
+    A restored topic has the records of its predecessor from its own first timestamp up to the restore point.
+    """
+    if other.restored_ms is None or other.max_ms > other.restored_ms:
+        return True
+    return any(
+        number not in own.times or max(first_ms, since_ms) < own.times[number][0]
+        for number, (first_ms, last_ms) in other.times.items()
+        if number in partitions and last_ms >= since_ms
+    )
+
+
+def _advise_on_others(own: Incarnation, others: Sequence[Incarnation], since_ms: int) -> str:
     """The replays that together copy a range which spans several topics of the same name."""
-    since = min((round_to_ms(bounds.from_time) for bounds in asked.values() if bounds.from_time), default=0)
     point = others[-1].restored_ms
-    if point is None or point <= since:
+    if point is None or point <= since_ms:
         return f"If you need the earlier records, replay them first, and then the id {own.topic_id}"
     return (
         f"The cluster was restored, so each topic contains some of the records. Replay the id {others[-1].topic_id} up"

@@ -5,8 +5,6 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
-import pytest
-
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.replay.ledger_key import ledger_key
@@ -47,19 +45,12 @@ def continued(range_: Mapping[str, Any], then: SourcePartition, now: SourceParti
     return found
 
 
-@pytest.mark.parametrize(
-    ("range_", "then", "why"),
-    [
-        ({}, replace(WHOLE, stable=500), "after a transaction that was still open"),
-        ({"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), "extends past the newest records"),
-    ],
-)
-def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now(
-    range_: Mapping[str, Any], then: SourcePartition, why: str
-) -> None:
-    found = continued(range_, then, replace(WHOLE, stable=1200, latest=1200))
+def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now() -> None:
+    found = continued(
+        {"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), replace(WHOLE, stable=1200, latest=1200)
+    )
     assert found.partitions[0].end == 500
-    assert why in (describe_curtailed_range(found) or "")
+    assert "extends past the newest records" in (describe_curtailed_range(found) or "")
 
 
 def test_a_transaction_that_is_open_behind_the_range_is_none_of_its_business() -> None:

@@ -22,7 +22,6 @@ from sluice.plan.replay.planning.range_warnings import (
     describe_short_retention,
     warn_of_future_end,
 )
-from sluice.plan.warnings.start_warnings import warn_of_deleted_start
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, ranges, spec
@@ -38,7 +37,7 @@ OLD = int(datetime(2013, 2, 1, tzinfo=UTC).timestamp() * 1000)
         ({"from": {"offset": 5}, "to": {"offset": 5000}}, (100, 900)),
         ({"from": {"offset": 950}}, (900, 900)),
         ({"to": {"offset": 50}}, (100, 100)),
-        ({"from": {"time": "2013-01-01T00:00:00Z"}, "to": {"time": "2013-02-01T00:00:00Z"}}, (300, 700)),
+        ({"from": {"time": "2013-01-01T00:00:00Z"}, "to": {"time": "2013-02-01T00:00:00Z"}}, (300, 900)),
         ({"from": {"time": "2013-01-01T00:00:00Z"}}, (300, 900)),
     ],
 )
@@ -55,7 +54,7 @@ def test_no_record_that_late_means_nothing_from_there_and_all_until_there() -> N
 
 
 def test_the_plan_says_from_where_on_nothing_is_read_because_of_a_time() -> None:
-    until = {"to": {"time": "2013-02-01T00:00:00Z"}}
+    until = {"to": {"time": "2013-02-01T00:00:00Z"}, "readToEnd": False}
 
     def unread(range_: Mapping[str, Any], partition: SourcePartition = KEPT) -> list[int | None]:
         plan = plan_replay(spec(range_), [make_input(partition)], NOW).plan
@@ -86,7 +85,7 @@ def test_read_to_end_is_another_replay_only_where_a_time_ends_the_range() -> Non
     st.none() | st.integers(0, 120),
     st.none() | st.integers(0, 120),
 )
-def test_ranges_never_turn_around_nor_leave_what_is_stable(
+def test_ranges_never_turn_around_nor_leave_the_partition(
     earliest: int, kept: int, pending: int, start: int | None, end: int | None
 ) -> None:
     partition = SourcePartition(earliest=earliest, stable=earliest + kept, latest=earliest + kept + pending)
@@ -96,7 +95,7 @@ def test_ranges_never_turn_around_nor_leave_what_is_stable(
     if end is not None and end >= (start or 0):
         asked["to"] = {"offset": end}
     ((low, high),) = ranges(plan_replay(spec(asked), [make_input(partition)], NOW))
-    assert partition.earliest <= low <= high <= partition.stable
+    assert partition.earliest <= low <= high <= partition.latest
 
 
 def test_late_records_are_looked_for_beyond_the_end() -> None:
@@ -217,8 +216,7 @@ def test_a_range_that_reaches_further_back_than_retention_says_so(first: int, wa
     kept = [replace(KEPT, earliest=first, from_time=first), KEPT]
     plan = plan_replay(spec({"from": {"ago": "720h"}}), [make_input(*kept)], NOW).plan
     assert plan is not None
-    deleted = warn_of_deleted_start(NOW - timedelta(hours=720), "partition 0")
-    assert warnings_of(plan) == ([deleted] if warned else [])
+    assert codes_of(plan) == ([WarningCode.START_DELETED] if warned else [])
 
 
 def test_a_range_that_ends_in_the_future_ends_now() -> None:
@@ -239,7 +237,6 @@ def held_back(*by: OpenTransaction) -> str:
 @pytest.mark.parametrize(
     ("range_", "partition", "told"),
     [
-        ({}, {"latest": 950}, "after a transaction that was still open when"),
         ({"to": {"offset": 950}}, {}, "past the newest records that existed"),
         ({"to": {"time": "2062-12-01T00:00:00Z"}}, {}, "past the newest records that existed"),
         ({"from": {"offset": 3}}, {"earliest": 5}, "Kafka had already deleted the beginning of the range"),
@@ -271,7 +268,7 @@ def test_a_transaction_that_is_under_way_is_named_with_its_age_and_its_end() -> 
     begun = int((NOW - timedelta(minutes=4)).timestamp() * 1000)
     known = TransactionDescription("payments-7", 77, begun, 900_000, frozenset({TopicPartition("source", 0)}))
     assert held_back(OpenTransaction(0, 77, 900, OLD, known)) == (
-        "a transaction is still open in partition 0, so records after the last stable offset are not replayed; "
+        "a transaction is still open in partition 0, so the replay waits until it ends; "
         "partition 0 is blocked from offset 900 by transactional id payments-7 (producer 77), whose transaction has "
         "been open for 4 minutes. Unless its client ends the transaction, Kafka aborts it 15 minutes after it started"
     )
@@ -301,7 +298,7 @@ def test_records_of_the_range_that_are_too_far_in_the_future_for_the_target(futu
 
 def test_a_range_that_ends_before_it_begins_is_empty() -> None:
     """As times may say where timestamps aren't in order."""
-    times = {"from": {"time": "2013-01-01T00:00:00Z"}, "to": {"time": "2013-02-01T00:00:00Z"}}
+    times = {"from": {"time": "2013-01-01T00:00:00Z"}, "to": {"time": "2013-02-01T00:00:00Z"}, "readToEnd": False}
     assert ranges(plan_replay(spec(times), [make_input(replace(KEPT, from_time=700, tail=RangeTail(300)))], NOW)) == [
         (700, 700)
     ]

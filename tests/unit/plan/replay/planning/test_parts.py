@@ -10,6 +10,7 @@ from pydantic import ValidationError
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.replay.ledger_key import ledger_key
+from sluice.plan.replay.planning.deleted_start import warn_of_incomplete_copy
 from sluice.plan.replay.planning.frozen_plan import plan_replay, topic_plans, with_schemas_of
 from sluice.plan.replay.planning.plan_input import PlanInput, SourcePartition
 from sluice.plan.replay.planning.residency import RegionBoundary
@@ -62,7 +63,7 @@ def test_a_topic_may_have_a_range_of_its_own() -> None:
     assert plan is not None
     assert [(p.place, p.start, p.end) for p in plan.partitions] == [
         (("orders", 0), 200, 400),
-        (("payments", 0), 100, 700),
+        (("payments", 0), 100, 900),
     ]
     # Only one of them is judged by time, so that it is said of partitions and not of all.
     assert plan.to_time is None
@@ -77,7 +78,8 @@ def test_what_is_refused_or_to_be_known_of_one_topic_is_so_of_the_replay() -> No
     behind = several(range_={"from": {"offset": 5}})
     plan = plan_replay(behind, [fine, seen("payments", replace(KEPT, earliest=0))], NOW).plan
     assert plan is not None
-    assert warnings_of(plan) == [warn_of_deleted_start(5, "partition 0").about_topic("orders")]
+    deleted = warn_of_incomplete_copy(warn_of_deleted_start(5, "partition 0").text, "offset 100")
+    assert warnings_of(plan) == [deleted.about_topic("orders")]
 
 
 def test_by_a_later_schema_of_one_topic_it_is_another_plan_and_by_the_same_ones_it_stays() -> None:

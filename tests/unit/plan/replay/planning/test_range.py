@@ -46,7 +46,7 @@ def test_ago_is_a_time_once_and_the_plan_says_which() -> None:
     assert plan is not None
     assert plan.from_time == datetime(2026, 11, 24, 6, tzinfo=UTC)
     assert plan.to_time == datetime(2026, 11, 24, 10, 30, tzinfo=UTC)
-    assert [(p.start, p.end) for p in plan.partitions] == [(300, 700)]
+    assert [(p.start, p.end) for p in plan.partitions] == [(300, 900)]
     assert all(p.from_time is None for p in plan.partitions)
 
 

@@ -18,7 +18,7 @@ from tests.support.plan_warnings import warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 
 FULL = SourcePartition(earliest=0, stable=1000, latest=1000)
-DAY = {"from": {"time": "2026-12-22T00:00:00Z"}, "to": {"time": "2026-12-23T00:00:00Z"}}
+DAY = {"from": {"time": "2026-12-22T00:00:00Z"}, "to": {"time": "2026-12-23T00:00:00Z"}, "readToEnd": False}
 END = round_to_ms(datetime(2026, 12, 23, tzinfo=UTC))
 
 
@@ -98,7 +98,7 @@ def test_what_was_not_read_is_told_briefly_when_the_replay_is_done() -> None:
     assert describe_unread_offsets(plan) == (
         "reading stops at offset 10 of partition 0, and before the end of 1 more partition, because the records that "
         "Sluice sampled after that point are all later than 2026-12-23T00:00:00Z. To check every remaining record for "
-        "late arrivals, set spec.source.range.readToEnd"
+        "late arrivals, set spec.source.range.readToEnd to true"
     )
     whole = plan_replay(spec(DAY), [make_input(replace(looked_at, tail=RangeTail(10, certain=True)))], NOW).plan
     assert whole is not None
