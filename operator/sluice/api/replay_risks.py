@@ -16,3 +16,6 @@ class Risk(StrEnum):
     COPIED_BEFORE = "CopiedBefore"
     COPIED_BEFORE_RESTORE = "CopiedBeforeRestore"
     UNKNOWN_COPIES = "UnknownCopies"
+    FIELDS_DROPPED = "FieldsDropped"
+    VALUES_UNCONVERTED = "ValuesUnconverted"
+    SCHEMA_IDS_UNCHANGED = "SchemaIdsUnchanged"

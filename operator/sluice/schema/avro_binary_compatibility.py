@@ -9,7 +9,7 @@ _SAME_ENCODING: Final = {("int", "long"), ("string", "bytes")}
 """A writer's type, and a wider one that is encoded alike."""
 
 
-def has_same_layout(reader: SchemaText, writer: SchemaText) -> bool:
+def has_same_layout(reader: SchemaText, writer: SchemaText, *, allows_renamed_types: bool = False) -> bool:
     """Whether each value of ``writer`` keeps its meaning when its bytes are decoded as a value of ``reader``."""
     try:
         pairs = [(parse_avro(reader.definition, reader.imports)[0], parse_avro(writer.definition, writer.imports)[0])]
@@ -18,7 +18,7 @@ def has_same_layout(reader: SchemaText, writer: SchemaText) -> bool:
     seen = set(pairs)
     # Walk both schemas in step. The loop appends the pairs of inner types to this list.
     for read, written in pairs:
-        if not _fits(read, written):
+        if not _fits(read, written) or not (allows_renamed_types or _keeps_name(read, written)):
             return False
         fields = ((own.type, other.type) for own, other in zip(read.fields, written.fields, strict=True))
         inner = {*fields, *zip(read.parts, written.parts, strict=False)} - seen
@@ -33,9 +33,11 @@ def _fits(read: AvroType, written: AvroType) -> bool:
         return False
     if (read.size, read.label, len(read.fields)) != (written.size, written.label, len(written.fields)):
         return False
-    if read.is_named and not {written.name, _shorten(written.name)} & {_shorten(read.name), *read.aliases}:
-        return False
     return _have_same_fields(read, written) and _keeps_symbols(read, written) and _keeps_branches(read, written)
+
+
+def _keeps_name(read: AvroType, written: AvroType) -> bool:
+    return not read.is_named or bool({written.name, _shorten(written.name)} & {_shorten(read.name), *read.aliases})
 
 
 def _have_same_fields(read: AvroType, written: AvroType) -> bool:

@@ -7,6 +7,7 @@ follow. It stands in a header, or else in front of the payload. `kafka/records/s
 whole batches.
 """
 
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
@@ -23,6 +24,7 @@ PREFIX: Final = 5
 """Bytes of a frame with an id: a zero and the id."""
 NO_FRAME: Final = "it doesn't begin with a zero byte and a schema id (framing: Confluent)"
 
+_LONG_BYTES: Final = 8
 _GUID_PREFIX: Final = 17
 _MOST_INDEXES: Final = 100
 _MOST_INDEX_BITS: Final = 28
@@ -94,6 +96,21 @@ def _encode_number(number: int) -> bytes:
         encoded.append(rest & 0x7F | 0x80)
         rest >>= 7
     return bytes([*encoded, rest])
+
+
+def seems_to_have_schema_id(key_and_value: Iterable[bytes | None], header_names: Container[bytes]) -> bool:
+    """Whether a record whose Topic declares no framing has a schema id nevertheless.
+
+    Other binary data can start with a zero too. So the id has to be below 16 million, as registries assign them, and
+    eight bytes are taken for a number of Kafka's ``LongSerializer``.
+    """
+    if VALUE_HEADER.encode() in header_names or KEY_HEADER.encode() in header_names:
+        return True
+    return any(
+        data[0] == MAGIC and 0 < int.from_bytes(data[1:PREFIX]) < 1 << 24
+        for data in key_and_value
+        if data and len(data) >= PREFIX and len(data) != _LONG_BYTES
+    )
 
 
 def name_other_framing(value: bytes) -> str | None:

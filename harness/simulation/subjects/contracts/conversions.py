@@ -103,6 +103,8 @@ class Conversions(Subject):
             kafka.create_topic(f"{name}-invalid", PARTITIONS, {"retention.ms": "-1"})
         if kind not in ("select", "validate"):
             target["schema"] = kind.split()[0]
+        if kind.startswith("Migrate") and on_invalid in ("Skip", "DeadLetter"):
+            spec["accept"] = ["FieldsDropped"]  # this user gives up an order's region for a note
         by_expression = usable[0][0] if "expression" in kind else None
         if by_expression:
             parts = (
@@ -198,6 +200,10 @@ class Conversions(Subject):
     def _check_lists(self, replay, original):
         old, new = (set(model.list_fields(shape)) for shape in (original.shape, replay.shape))
         expected = [old & set(_ADDED), set()] if original.schema_id == replay.by_expression else [old - new, new - old]
+        if all(expected) and replay.on_invalid not in ("Skip", "DeadLetter"):
+            self.simulation.violate(
+                "a migration that would lose a renamed field is refused", f"{replay.key}: {expected}"
+            )
         for row in self.simulation.get_status(replay.key).get("plan", {}).get("schemaMap", ()):
             listed = [{name.split(".")[1] for name in row.get(of, ())} for of in ("droppedFields", "defaultedFields")]
             if row.get("fromId") == original.schema_id and not row.get("key") and listed != expected:

@@ -60,7 +60,7 @@ class Meanings(Subject):
         ),
     )
     def migrate(self, to, divisor):
-        """Without a ``divisor`` of the cents, Avro's rules convert the payments."""
+        """Without a ``divisor`` of the cents, Avro's rules convert the payments, and lose their amounts."""
         simulation, self._has_migrated = self.simulation, True
         for name, format_, schema in (("paid", "Avro", _SOURCE), ("paid-v2", to, _TARGETS[to])):
             spec = {"partitions": 1, "schema": {"format": format_, "definition": json.dumps(schema)}}
@@ -79,6 +79,9 @@ class Meanings(Subject):
             for one in _PAYMENTS
             if divisor != "100" or one["cents"] % 100 == 0
         ]
+        if not divisor:
+            self._check_refusal(spec)
+            spec |= {"accept": ["FieldsDropped"]}
         if (trial := self._run("paid-trial", spec | {"dryRun": True}, ("Planned", *ENDED))).phase == "Planned":
             self._check_plan(trial.key, divisor)
             self._check_preview(trial.key, meant)
@@ -93,12 +96,21 @@ class Meanings(Subject):
                     "a migrated value keeps its name, its unit and its fraction", f"{written} for {meant}"
                 )
 
-    def _run(self, name, spec, phases):
+    def _check_refusal(self, spec):
+        attempt = self._await("paid-carelessly", spec, ENDED)
+        if attempt and attempt.phase in ENDED and attempt.phase != "Refused":
+            self.simulation.violate("a migration that would lose a renamed field is refused", attempt.words)
+
+    def _await(self, name, spec, phases):
         attempt = self.simulation.workers.create(name, spec)
         for _ in range(15 if attempt else 0):
             self.simulation.wait(2)
             if attempt.phase in phases:
                 break
+        return attempt
+
+    def _run(self, name, spec, phases):
+        attempt = self._await(name, spec, phases)
         if attempt is None or attempt.phase in ("Refused", "Failed"):
             self.simulation.violate("a migration that skips what it can't convert runs", attempt and attempt.words)
         return attempt

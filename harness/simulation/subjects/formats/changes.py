@@ -52,12 +52,15 @@ class SchemaChanges(Subject):
 
     @action(0.7, always=True)
     def confirm_unproven(self):
-        """Nobody can tell in general whether one regular expression takes all that another does."""
+        """Nobody can tell in general whether one regular expression takes all that another does.
+
+        The Topic sets no ``compatibility``, which means ``Backward``.
+        """
         simulation = self.simulation
         first, second, third = (
             json.dumps({"type": "string", "pattern": one}) for one in ("^a+$", "^[ab]+$", "^[a-c]+$")
         )
-        schema = {"format": "JSONSchema", "compatibility": "Backward", "definition": first}
+        schema = {"format": "JSONSchema", "definition": first}
         key = apply_topic(simulation, f"codes-{next(self._numbers)}", {"schema": schema})
         outcomes = [self._change(key, {"definition": second})]
         if hinted := re.search(r"allowUnproven\W+(?:to\W+)?(\w{6,})", refusal := simulation.find_notices(key)[-1].text):

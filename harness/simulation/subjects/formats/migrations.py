@@ -81,13 +81,23 @@ class Migrations(Subject):
             else:
                 migrated = {"note": "migrated" if "from" in how else None} | order
                 expected.append((keys[1], model.frame(ids[1][1], model.encode("noted", migrated))[0]))
+        if how == "Keep":
+            self._check_refusal(name, target, kafka)
         attempt = run_replay(simulation, name, {"source": {"topic": name}, "target": target}, dies_after)
         if (copied := [record[1:3] for _, record in model.list_records(kafka, target["topic"])]) != expected:
             simulation.violate(
                 "a record arrives as the target's own writers would encode it", f"{copied} for {expected}"
             )
-        if list_warned(attempt.status, "SchemaIdsUnchanged", "ValuesUnconverted"):
+        if list_warned(attempt.status, "SchemaIdsUnchanged", "SchemaIdsUnchecked", "ValuesUnconverted"):
             simulation.violate("a copy that says what becomes of schema ids gets no warning about them", attempt.words)
+
+    def _check_refusal(self, name, target, kafka):
+        """The same copy to another registry, by somebody who hasn't thought of schema ids."""
+        careless = {field: value for field, value in target.items() if field != "schema"}
+        spec = {"source": {"topic": name}, "target": careless}
+        attempt = run_replay(self.simulation, f"{name}-careless", spec, None, "Refused")
+        if "SchemaIdsUnchanged" not in attempt.message or model.list_records(kafka, target["topic"]):
+            self.simulation.violate("schema ids don't reach another registry's cluster unasked", attempt.words)
 
     def _follow(self, registry, topic, spec):
         """Create a Topic that follows a subject of its own choice; returns the ids of its values and of its key."""

@@ -98,6 +98,7 @@ class WarningCode(StrEnum):
     VERSION_UNCHECKED = "VersionUnchecked", Weight.HARM
     VALUES_UNCONVERTED = "ValuesUnconverted", Weight.HARM
     SCHEMA_IDS_UNCHANGED = "SchemaIdsUnchanged", Weight.HARM
+    SCHEMA_IDS_UNCHECKED = "SchemaIdsUnchecked", Weight.HARM
     SCHEMAS_CHANGED = "SchemasChanged", Weight.NOTE
     NOT_VALIDATED = "NotValidated", Weight.NOTE
 

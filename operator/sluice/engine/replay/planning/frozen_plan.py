@@ -22,6 +22,7 @@ from sluice.engine.replay.planning.restored_topics import (
     check_earlier_copies,
     refuse_previous_offsets,
 )
+from sluice.engine.replay.planning.schema_ids import check_schema_ids
 from sluice.engine.replay.planning.schemas import schemas_of, shares_registry, warn_of_other_schema
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
@@ -34,6 +35,7 @@ from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.planning.frozen_plan import (
     PlanResult,
     explain_large_plan,
+    explain_new_schema_risks,
     plan_replay,
     present_warnings,
     with_schemas_of,
@@ -105,6 +107,7 @@ async def make_frozen_plan(
     if not whole_range:
         planned = await subtract_earlier_copies(context, kafkas.target, job, whole)
         planned = await check_earlier_copies(context, kafkas.target, job, observations, planned)
+    planned = await check_schema_ids(context, kafkas, job, planned)
     if whole.plan is None or isinstance(planned, AlreadyCopied):
         return PlanWithSchemas(planned, schemas)
     if problems is not None or planned.plan is None:
@@ -222,6 +225,8 @@ async def recheck_plan(
     schemas = new_plan.schemas
     if planned.plan is None:
         return _refuse_entry(context, entry, planned)
+    if why := explain_new_schema_risks(job.spec, plan, planned.plan):
+        return _refuse_entry(context, entry, PlanResult(None, why))
     if was_partly_copied:
         epochs = planned.leader_epochs
         return replace(entry, plan=planned.plan, schemas=schemas, lasting=new_plan.lasting, leader_epochs=epochs), None

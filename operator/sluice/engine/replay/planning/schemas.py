@@ -129,17 +129,21 @@ async def warn_of_other_schema(context: Context, job: ReplayJob) -> list[ReplayW
     spec = job.spec
     if spec.mode is not Mode.COPY or spec.target.schema_ is not None:
         return []
-    source = _find_declared_text(context, job, spec.cluster_ref, spec.source.topic)
-    target = source and _find_declared_text(context, job, destination_cluster(spec), spec.target.topic)
-    return await asyncio.to_thread(warn_of_unconverted_values, spec, source, target) if source and target else []
+    source = find_declared_schema(context, job, spec.cluster_ref, spec.source.topic)
+    target = find_declared_schema(context, job, destination_cluster(spec), spec.target.topic)
+    if not (source and source.definition and target and target.definition):
+        return []
+    return await asyncio.to_thread(warn_of_unconverted_values, spec, Schema.of(source), Schema.of(target))
 
 
-def _find_declared_text(context: Context, job: ReplayJob, reference: ClusterReference, topic: str) -> SchemaText | None:
+def find_declared_schema(
+    context: Context, job: ReplayJob, reference: ClusterReference, topic: str
+) -> TopicSchema | None:
+    """The ``spec.schema`` of a topic's Topic object, if it has a readable one."""
     cluster = context.clusters.resolve(reference, job.namespace)
     for body in find_topics_with_field(context, cluster, [topic], "schema", everywhere=False)[topic][:1]:
         with suppress(ValidationError):  # the Topic's own status reports that
-            declared = TopicSchema.model_validate(body["spec"]["schema"])
-            return None if declared.definition is None else Schema.of(declared).text
+            return TopicSchema.model_validate(body["spec"]["schema"])
     return None
 
 
@@ -155,11 +159,15 @@ def shares_registry(context: Context, job: ReplayJob) -> bool:
     """Whether a replay stays in its cluster, or both of its clusters name the same schema registry."""
     if not is_cross_cluster(job.spec):
         return True
-    own, other = (
-        context.clusters.resolve(reference, job.namespace).spec.schema_registry
-        for reference in (job.spec.cluster_ref, destination_cluster(job.spec))
-    )
-    return own is not None and other is not None and own.url.rstrip("/") == other.url.rstrip("/")
+    own, other = find_registries(context, job)
+    return own is not None and own == other
+
+
+def find_registries(context: Context, job: ReplayJob) -> list[str | None]:
+    """The URLs of the schema registries that a replay's source cluster and target cluster declare."""
+    references = (job.spec.cluster_ref, destination_cluster(job.spec))
+    registries = (context.clusters.resolve(reference, job.namespace).spec.schema_registry for reference in references)
+    return [registry.url.rstrip("/") if registry else None for registry in registries]
 
 
 def _keep_if_needed(spec: ReplayJobSpec, found: Schema | None) -> Schema | None:

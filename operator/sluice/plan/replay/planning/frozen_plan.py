@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from sluice.api.choices import OnExpired, Partitioner
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.manifests.names import content_hash
@@ -294,9 +295,24 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
         return plan
     # A single topic's schemas are at the top level of the plan.
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
-    new_warnings = [warning for warning in read_warnings(later) if not is_range_warning(warning)]
+    # The later plan's other risks may concern other records, and nobody has accepted them.
+    new_warnings = [
+        warning
+        for warning in read_warnings(later)
+        if not is_range_warning(warning)
+        and (warning.code not in Risk or warning.code in schema_conversion.SCHEMA_RISKS)
+    ]
     updated = add_warnings(plan.model_copy(update=changed), [warn_of_changed_schemas(plan.hash), *new_warnings])
     return with_plan_hash(spec, updated)
+
+
+def explain_new_schema_risks(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) -> str | None:
+    """The refusal of a plan whose topics' schemas have got a risk that the spec doesn't accept; or None."""
+    risks = schema_conversion.SCHEMA_RISKS
+    if with_schemas_of(spec, plan, later) is plan:
+        # Earlier releases only warned of these risks, and their plans remain valid.
+        risks -= {warning.code for warning in read_warnings(plan)}
+    return explain_refusal(spec, [], [warning for warning in read_warnings(later) if warning.code in risks])
 
 
 @warning_sentence(WarningCode.SCHEMAS_CHANGED)

@@ -19,9 +19,8 @@ from sluice.plan.replay.planning.migration_changes import (
     sort_differences,
 )
 from sluice.plan.replay.planning.plan_input import PlanInput
-from sluice.plan.replay.planning.target import is_cross_cluster
-from sluice.plan.schema.compatibility import hash_text
-from sluice.plan.text import format_count, join_some
+from sluice.plan.schema.compatibility import find_compile_error, hash_text
+from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
 from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, SchemaDifference
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
@@ -29,6 +28,9 @@ from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema, Schemas, VersionMapping, compile_schema
 from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 
+SCHEMA_RISKS: Final = frozenset(
+    {WarningCode.FIELDS_DROPPED, WarningCode.VALUES_UNCONVERTED, WarningCode.SCHEMA_IDS_UNCHANGED}
+)
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
 _BY_EXPRESSION: Final = "To convert it with an expression, add an entry to spec.target.migrations"
@@ -341,8 +343,8 @@ def _describe_differences(differences: Sequence[SchemaDifference], *, has_expres
 def warn_of_dropped_fields(version: str, dropped: Sequence[str], defaulted: Sequence[str]) -> str:
     """Some fields disappear while others appear, as after a renaming."""
     return (
-        f"{version} loses {join_some(dropped)}, and gets a default for {join_some(defaulted)}: if fields were renamed, "
-        "add an entry to spec.target.migrations"
+        f"{version} loses {join_some(dropped)}, and gets a default for {join_some(defaulted)}, so the values of a "
+        "renamed field wouldn't reach the target: add an entry to spec.target.migrations that lists the fields to keep"
     )
 
 
@@ -360,31 +362,48 @@ def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
     return min(differences, key=lambda difference: list(ChangeVerdict).index(difference.verdict), default=None)
 
 
-def warn_of_unconverted_values(spec: ReplayJobSpec, source: SchemaText, target: SchemaText) -> list[ReplayWarning]:
-    """A warning if values are copied unchanged to a topic whose schema misreads them. This compiles both schemas.
-
-    JSON has its names in each value, so another JSON Schema may reject it, but can't misread it.
-    """
-    if source == target or source.format == target.format == SchemaFormat.JSON_SCHEMA:
-        return []
-    if (found := _compare(target, source)) is None or found.verdict is not ChangeVerdict.BREAKING:
+def warn_of_unconverted_values(spec: ReplayJobSpec, source: Schema, target: Schema) -> list[ReplayWarning]:
+    """A warning if values are copied unchanged to a topic whose schema misreads them. This compiles both schemas."""
+    if source.text == target.text or find_compile_error(source.text) or find_compile_error(target.text):
+        return []  # the Topic of an invalid schema reports that
+    found = _find_misreading(source, target, is_validated=spec.validation is not None)
+    if found is None or found.verdict is not ChangeVerdict.BREAKING:
         return []
     return [warn_of_misread_values(_name_topic(spec, target=False), _name_topic(spec, target=True), found)]
 
 
+def _find_misreading(source: Schema, target: Schema, *, is_validated: bool) -> SchemaDifference | None:
+    """The gravest difference for the target's consumers, unless the replay's validation would notice it."""
+    if source.format != target.format:
+        return None if is_validated else _compare(target.text, source.text)
+    if target.format == SchemaFormat.JSON_SCHEMA:
+        return None  # each value contains its names, so another schema may reject it, but can't misread it
+    is_framed = source.framing == target.framing == Framing.CONFLUENT
+    if target.format == SchemaFormat.AVRO and not is_framed:
+        # Without an id, consumers can't resolve the two schemas, and decode the bytes as their own.
+        from sluice.schema.avro_binary_compatibility import has_same_layout
+
+        if has_same_layout(target.text, source.text, allows_renamed_types=True):
+            return None
+        reason = "its fields, symbols or branches differ in their order, number or type"
+        return SchemaDifference(verdict=ChangeVerdict.BREAKING, field="", reason=reason)
+    # Validation checks ids. Without them it doesn't help, because Protobuf parses nearly any other message.
+    return None if is_validated and is_framed else _compare(target.text, source.text)
+
+
 def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[ReplayWarning]:
-    """Warnings about ids that stay although the registry may be another, and about versions that don't fit."""
+    """Warnings about ids that stay in keys although the registry may be another, and about versions that don't fit."""
     schemas = observed.schemas
-    if is_cross_cluster(spec) and not observed.shared_registry:
-        if spec.target.schema_ is None:
-            yield warn_of_unchanged_ids()
-        elif spec.converts and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
-            yield warn_of_unchanged_key_ids()
+    has_other_ids = not observed.shared_registry and spec.converts
+    if has_other_ids and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
+        yield warn_of_unchanged_key_ids()
     gravest_first = sorted(_list_losses(spec, schemas), key=lambda loss: list(ChangeVerdict).index(loss[0]))
     losses = [warning for _, warning in gravest_first]
     if spec.select is not None and spec.select.value is not None and schemas.read_by is not None:
         losses += _warn_of_unreadable_versions(spec.source.topic, schemas.read_by)
-    yield from sort_by_weight(losses)[:_MOST_WARNINGS]
+    # The first risk always remains in the list, so that it refuses the replay.
+    risks = [warning for warning in losses if warning.code in SCHEMA_RISKS]
+    yield from list(dict.fromkeys([*risks[:1], *sort_by_weight(losses)]))[:_MOST_WARNINGS]
     if len(losses) > _MOST_WARNINGS:
         yield warn_of_more_versions(len(losses) - _MOST_WARNINGS, spec.source.topic)
 
@@ -403,21 +422,31 @@ def warn_of_misread_values(source: str, target: str, difference: SchemaDifferenc
     return (
         f"values of {source} are copied unchanged, but don't fit the schema of "
         f"{target} ({describe_difference(difference)}), so its consumers may misread them: to "
-        "convert them, set spec.target.schema to Migrate. Set it to Keep to silence this warning"
+        "convert them, set spec.target.schema to Migrate"
     )
 
 
 @warning_sentence(WarningCode.SCHEMA_IDS_UNCHANGED)
-def warn_of_unchanged_ids() -> str:
-    """Schema ids are copied to a cluster that may have another registry."""
+def warn_of_foreign_ids(topics: Sequence[str]) -> str:
+    """Schema ids are copied to a cluster that has another registry."""
     return (
-        "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another "
-        "schema registry, it needs the same schemas under the same ids. Otherwise set spec.target.schema to "
-        "Translate or Migrate; set it to Keep to silence this warning"
+        f"the records of {name_items('topic', topics)} have schema ids, but the target cluster uses another schema "
+        "registry, in which these ids can refer to other schemas: set spec.target.schema to Translate, or to Keep if "
+        "both registries have the same schemas under the same ids"
     )
 
 
-@warning_sentence(WarningCode.SCHEMA_IDS_UNCHANGED)
+@warning_sentence(WarningCode.SCHEMA_IDS_UNCHECKED)
+def warn_of_unchecked_ids() -> str:
+    """Sluice doesn't know whether the records have schema ids, or whether the target has another registry."""
+    return (
+        "if the records have schema ids, these are copied unchanged, so the target's consumers need a schema registry "
+        "with the same schemas under the same ids. Otherwise set spec.target.schema to Translate or Migrate; set it to "
+        "Keep to silence this warning"
+    )
+
+
+@warning_sentence(WarningCode.SCHEMA_IDS_UNCHECKED)
 def warn_of_unchanged_key_ids() -> str:
     """Only the schema ids of values are translated."""
     return "keys are copied unchanged: if they have schema ids, set spec.schema.keyFraming in both Topics"

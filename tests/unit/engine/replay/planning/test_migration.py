@@ -9,6 +9,7 @@ from datetime import timedelta
 import pytest
 
 from harness.servers.schema_registry import StandInRegistry
+from harness.simulation.kafka import NewRecord
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
 from sluice.journal.ledger import LedgerEntry, LedgerState
@@ -16,7 +17,12 @@ from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.replay.description.schemas import describe_planned_schemas
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning import selection
-from sluice.plan.replay.planning.frozen_plan import _hashed_content, with_plan_hash, with_schemas_of
+from sluice.plan.replay.planning.frozen_plan import (
+    _hashed_content,
+    explain_new_schema_risks,
+    with_plan_hash,
+    with_schemas_of,
+)
 from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.schema_conversion import warn_of_dropped_fields
 from sluice.plan.warnings.warning_codes import WarningCode
@@ -225,14 +231,56 @@ async def test_keys_keep_their_bytes_within_one_registry(world):
     assert await plan(world, target=TRANSLATE | {"schema": "Migrate"}) == [(1, 7, "Rules"), (2, 7, "Rules")]
 
 
-@pytest.mark.parametrize(
-    ("url", "said", "warns"),
-    [("http://there", {}, True), ("http://there", {"schema": "Keep"}, False), ("http://here", {}, False)],
-)
-async def test_a_copy_to_another_registry_warns_until_it_says_what_becomes_of_ids(world, url, said, warns):
+@pytest.mark.parametrize(("url", "said"), [("http://there", {"schema": "Keep"}), ("http://here", {})])
+async def test_a_copy_keeps_ids_on_request_or_within_one_registry(world, url, said):
     add_registries(world, url)
     await plan(world, target=TARGET["target"] | said)
-    assert (WarningCode.SCHEMA_IDS_UNCHANGED in codes_of(world.job.status)) == warns
+    assert world.job.phase == "Planned"
+    assert not {WarningCode.SCHEMA_IDS_UNCHANGED, WarningCode.SCHEMA_IDS_UNCHECKED} & set(codes_of(world.job.status))
+
+
+async def test_a_copy_to_another_registry_is_refused_until_it_says_what_becomes_of_ids(world):
+    add_registries(world)
+    refusal = await plan(world, target=TARGET["target"])
+    assert "set spec.target.schema to Translate, or to Keep" in refusal
+    assert "[SchemaIdsUnchanged]" in refusal
+
+
+def add_registries_without_topics(world):
+    add_traced_kafka(world, "other:9092")
+    put_cluster(world, {}, schemaRegistry={"url": "http://here"})
+    cluster(world, schemaRegistry={"url": "http://there"})
+
+
+@pytest.mark.parametrize(
+    ("record", "phase"),
+    [
+        ((b"k", in_front(7) + b"{}"), "Refused"),
+        ((in_front(100_001) + b"\x06ann", b"{}"), "Refused"),
+        ((b"k", b"{}", (("__value_schema_id", in_front(7)),)), "Refused"),
+        ((b"k", b"{}"), "Planned"),
+        (((10**12).to_bytes(8), b"\0\x06ann"), "Planned"),
+        ((bytes(5), None), "Planned"),
+    ],
+)
+async def test_a_sample_shows_whether_a_topic_without_a_schema_has_ids(world, record, phase):
+    add_registries_without_topics(world)
+    add_source(world, "source", [])
+    world.kafka.produce("source", 1, NewRecord(*record))
+
+    await plan(world, target=TARGET["target"])
+
+    assert world.job.phase == phase
+    assert ("SchemaIdsUnchanged" in world.job.message()) == (phase == "Refused")
+
+
+async def test_a_copy_whose_records_sluice_may_not_read_gets_a_note_about_ids(world):
+    add_registries_without_topics(world)
+    world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+
+    await plan(world, target=TARGET["target"])
+
+    assert WarningCode.SCHEMA_IDS_UNCHECKED in codes_of(world.job.status)
 
 
 def test_keep_is_the_same_replay_as_before_and_an_id_field_needs_one_schema():
@@ -326,6 +374,40 @@ async def test_a_plan_that_gets_another_schema_before_its_start_warns_of_the_rec
     assert [one.to_id for one in listed.job.plan_of_workers().rules.mappings] == [4]
 
 
+EMAIL = order(id="long", email="string")
+
+
+async def test_a_migration_that_would_lose_a_renamed_field_is_refused_among_many_other_warnings(listed):
+    put_topic(
+        listed, topicName="source", schema=list_versions({**dict.fromkeys(range(1, 7), order(id="string")), 7: EMAIL})
+    )
+    refusal = await plan(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
+    assert "version 7 (id 7) of topic source loses Order.email, and gets a default for Order.note" in refusal
+    assert "[FieldsDropped]" in refusal
+
+
+@pytest.mark.parametrize(("accepted", "phase"), [({}, "Refused"), ({"accept": ["FieldsDropped"]}, "Running")])
+async def test_a_field_that_is_renamed_between_the_plan_and_its_start_isnt_lost_unasked(listed, accepted, phase):
+    put_topic(listed, topicName="source", schema=list_versions({2: EMAIL}))
+    put_topic(listed, schema=list_versions({3: EMAIL}))
+    await plan(listed, target=MIGRATE, **accepted)
+    put_topic(listed, schema=list_versions({3: EMAIL, 4: SECOND}))
+    listed.now += timedelta(hours=1)
+
+    await listed.job.reconcile_until(phase)
+
+    assert ("[FieldsDropped]" in listed.job.message()) == (phase == "Refused")
+
+
+async def test_an_earlier_releases_plan_that_only_warned_of_dropped_fields_still_starts(listed):
+    put_topic(listed, topicName="source", schema=list_versions({2: EMAIL}))
+    await start_replay(listed, target=MIGRATE, accept=["FieldsDropped"])
+    spec = ReplayJobSpec.model_validate(listed.get(listed.job.key)["spec"] | {"accept": None})
+    stored = listed.traces.ledger[LedgerState.STARTED].plan
+
+    assert explain_new_schema_risks(spec, stored, stored) is None
+
+
 async def test_notes_dont_crowd_out_the_warning_of_a_version_that_is_lost(listed):
     put_topic(listed, topicName="source", schema=list_versions({**dict.fromkeys(range(1, 7), FIRST), 7: CENTS}))
     put_topic(listed, schema=list_versions({9: order(id="double")}))
@@ -342,7 +424,8 @@ async def test_the_entry_of_an_ended_replay_has_no_schema_versions(listed):
 
 async def test_the_plan_names_the_fields_of_each_version_that_are_dropped_or_get_a_default(listed):
     put_topic(listed, topicName="source", schema=list_versions({1: CENTS, 2: order(id="long", cents="long")}))
-    await start_replay(listed, target=MIGRATE | {"migrations": [{"fromVersion": 1, "cel": "{'id': 1}"}]})
+    target = MIGRATE | {"migrations": [{"fromVersion": 1, "cel": "{'id': 1}"}]}
+    await start_replay(listed, target=target, accept=["FieldsDropped"])
     shown = [(one["droppedFields"], one["defaultedFields"]) for one in listed.job.status["plan"]["schemaMap"]]
     assert shown == [(["value.cents"], ["value.note"]), (["Order.cents"], ["Order.note"])]
     assert warn_of_dropped_fields("version 2 (id 2) of topic source", ["Order.cents"], ["Order.note"]) in warnings_of(

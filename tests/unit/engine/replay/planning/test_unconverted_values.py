@@ -1,10 +1,11 @@
-"""A Copy that leaves values as they are warns if the target's schema would misread them."""
+"""A Copy that leaves values as they are is refused if the target's schema would misread them."""
+
+import json
+from datetime import timedelta
 
 import pytest
 
-from sluice.plan.warnings.warning_codes import WarningCode
-from tests.support.plan_warnings import texts_of
-from tests.unit.engine.replay.replays import make_replay_world, put_topic, start_replay
+from tests.unit.engine.replay.replays import make_replay_world, put_topic
 
 
 def make_protobuf(names, more=""):
@@ -12,24 +13,70 @@ def make_protobuf(names, more=""):
     return {"format": "Protobuf", "definition": text}
 
 
+def make_avro(*names, record="Order", **more):
+    fields = [{"name": name, "type": "long", "default": 0} for name in names]
+    return {"format": "Avro", "definition": json.dumps({"type": "record", "name": record, "fields": fields})} | more
+
+
 SOURCE, SWAPPED = make_protobuf("NEW = 1; PAID = 2;"), make_protobuf("PAID = 1; NEW = 2;")
+ANY_JSON = {"format": "JSONSchema", "definition": "{}"}
+ORDER, REORDERED = make_avro("id", "amount"), make_avro("amount", "id")
+FRAMED = {"framing": "Confluent"}
+VALIDATED = {"validation": {"onInvalid": "Skip"}}
+
+
+async def plan_copy(monkeypatch, source, target, spec):
+    world = make_replay_world(monkeypatch)
+    put_topic(world, topicName="source", schema=source)
+    put_topic(world, topicName="target", schema=target)
+    world.job.apply(**spec)
+    await world.job.reconcile()
+    return world
 
 
 @pytest.mark.parametrize(
-    ("schema", "target", "reason"),
+    ("source", "target", "spec", "reason"),
     [
-        (SWAPPED, {}, "NEW is 1 in the records, but 2 in the consumer's schema"),
-        ({"format": "JSONSchema", "definition": "{}"}, {}, "it is Protobuf, not JSONSchema"),
-        (SWAPPED, {"schema": "Keep"}, None),
-        (SWAPPED, {"schema": "Migrate"}, None),
-        (SOURCE, {}, None),
-        (make_protobuf("NEW = 1; PAID = 2;", "string note = 2;"), {}, None),
+        (SOURCE, SWAPPED, {}, "NEW is 1 in the records, but 2 in the consumer's schema"),
+        (SOURCE, SWAPPED, VALIDATED, "NEW is 1 in the records"),
+        (SOURCE, ANY_JSON, {}, "it is Protobuf, not JSONSchema"),
+        (ORDER, REORDERED, {}, "differ in their order, number or type"),
+        (ORDER, REORDERED, VALIDATED, "differ in their order, number or type"),
+        (ORDER, make_avro("id", "amount", "tax"), {}, "differ in their order, number or type"),
     ],
 )
-async def test_a_copy_to_a_topic_with_another_schema(monkeypatch, schema, target, reason):
-    world = make_replay_world(monkeypatch)
-    put_topic(world, topicName="source", schema=SOURCE)
-    put_topic(world, topicName="target", schema=schema)
-    await start_replay(world, target={"topic": "target", **target})
-    warnings = texts_of(world.job.status, WarningCode.VALUES_UNCONVERTED)
-    assert [reason in one for one in warnings] == ([] if reason is None else [True])
+async def test_a_copy_whose_values_would_be_misread_is_refused(monkeypatch, source, target, spec, reason):
+    world = await plan_copy(monkeypatch, source, target, spec)
+
+    assert world.job.phase == "Refused"
+    assert reason in world.job.message()
+    assert "[ValuesUnconverted]" in world.job.message()
+
+
+@pytest.mark.parametrize(
+    ("source", "target", "spec"),
+    [
+        (SOURCE, SWAPPED, {"target": {"topic": "target", "schema": "Keep"}}),
+        (SOURCE, SWAPPED, {"target": {"topic": "target", "schema": "Migrate"}}),
+        (SOURCE, SOURCE, {}),
+        (SOURCE, make_protobuf("NEW = 1; PAID = 2;", "string note = 2;"), {}),
+        (SOURCE, ANY_JSON, VALIDATED),
+        (ORDER, make_avro("id", "amount", record="OrderV2"), {}),
+        (ORDER | FRAMED, REORDERED | FRAMED, {}),
+        (ORDER | {"definition": "{"}, ORDER, {}),
+    ],
+)
+async def test_a_harmless_copy_to_another_schema_is_planned(monkeypatch, source, target, spec):
+    world = await plan_copy(monkeypatch, source, target, spec)
+
+    assert world.job.phase == "Planned"
+
+
+async def test_a_copy_is_refused_if_the_target_gets_another_field_order_before_its_start(monkeypatch):
+    world = await plan_copy(monkeypatch, ORDER, ORDER, {})
+    put_topic(world, topicName="target", schema=REORDERED)
+    world.now += timedelta(hours=1)
+
+    await world.job.reconcile_until("Refused")
+
+    assert "[ValuesUnconverted]" in world.job.message()
