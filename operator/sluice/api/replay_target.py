@@ -180,8 +180,8 @@ class Target(Model):
             "How schemas are handled. `Keep` copies keys and values unchanged. `Translate` replaces each schema id "
             "with the id of the same schema in the target's Topic. `Migrate` converts each value to the current "
             "version of the target's schema. `validation.onInvalid` determines what happens to records that can't be "
-            "converted. By default, records are copied unchanged, with a warning if the target may use a different "
-            "registry."
+            "converted. By default, records are copied unchanged, and the replay is refused if the target's "
+            "consumers would misread them."
         ),
     )
     migrations: list[Migration] | None = Field(

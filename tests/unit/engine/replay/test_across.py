@@ -288,7 +288,7 @@ async def test_a_target_that_goes_with_its_cluster_holds_nobody_and_the_source_i
 async def test_the_plan_of_a_copy_to_another_cluster_warns_that_schema_ids_stay(world, there, target, warnings):
     world.job.apply(**target, dryRun=True)
     await world.job.reconcile()
-    assert codes_of(world.job.status).count(WarningCode.SCHEMA_IDS_UNCHANGED) == warnings
+    assert codes_of(world.job.status).count(WarningCode.SCHEMA_IDS_UNCHECKED) == warnings
 
 
 async def test_a_held_topic_of_the_targets_name_in_the_sources_cluster_hides_no_compaction(world, there):
