@@ -92,3 +92,30 @@ def test_a_copy_by_time_says_that_its_beginning_is_deleted_if_the_log_starts_in_
         kafka.set_config("orders", {"cleanup.policy": "delete"})
         simulation.copying.copy(spec=_make_spec({"from": {"ago": "1h"}, "partitions": [0]}))
         assert "Kafka had already deleted the beginning of the range" in simulation.copying.last.attempt.message
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"select": {"headers": [{"name": "tenant", "prefix": ["acme"]}]}},
+        {"select": {"value": {"cel": "value.n % 3 != 0", "onError": "Exclude"}, "latestPerKey": True}},
+        {
+            "select": {"headers": [{"name": "tenant"}]},
+            "skipPresent": {"by": "Provenance"},
+            "ordering": "SkipSuperseded",
+        },
+    ],
+)
+def test_a_filtered_copy_into_a_compacted_topic_writes_the_tombstones_that_the_model_expects(fields):
+    with story("copying", 1) as simulation:
+        selected = (b'{"n": 1}', (("tenant", b"acme"),))
+        simulation.kafka.produce("latest", 0, NewRecord(b"there", *selected, 1))
+        tombstones = [NewRecord(key) for key in (b"there", b"new", b"unknown", b"a", b"b", b"customer-7")]
+        simulation.kafka.produce("orders", 0, NewRecord(b"new", *selected), *tombstones)
+        spec = _make_spec({}, target={"topic": "latest"}, ordering="AcceptReordering") | fields
+
+        simulation.copying.copy(spec=spec | {"select": spec["select"] | {"key": {"regex": ".*"}}}, fault="kill")
+
+        deleted = {one.key for one in simulation.kafka.find_partition("latest", 0).records() if one.value is None}
+        assert b"there" in deleted
+        assert b"unknown" not in deleted
