@@ -102,6 +102,20 @@ def test_in_the_middle_of_a_range_by_time_batches_go_as_they_are(codec: int, mon
     assert [piece.view for piece in pieces] == [data]
 
 
+def test_batches_after_the_range_are_passed_without_opening_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(PartitionSelection, "_open", None)
+
+    chosen, (piece,) = select(batch(0, 3, times=[25, 20, 30]), to_ms=20)
+
+    assert (chosen, piece.next_offset) == ([], 3)
+
+
+def test_a_late_record_is_found_inside_a_batch_of_later_ones() -> None:
+    chosen, _ = select(batch(0, 3, times=[25, 19, 30]), to_ms=20)
+
+    assert chosen == [1]
+
+
 def test_what_was_appended_after_the_range_isnt_unpacked_to_see_that() -> None:
     nothing_that_unpacks = batch(0, 2, attributes=LOG_APPEND_TIME | ZSTD, times=[3, 20])
     chosen, (piece,) = select(nothing_that_unpacks, to_ms=20)

@@ -13,6 +13,7 @@ from typing import Any, Final
 from sluice.api.choices import OnError
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan, TopicPlan
 from sluice.api.replay_spec import Ordering, ReplayJobSpec
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.replay.expression_rules_version import choose_rules, warn_of_other_rules
 from sluice.plan.replay.parallelism_change import assign_shards
@@ -31,6 +32,7 @@ from sluice.plan.replay.planning.earlier_replays import (
 )
 from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans, with_plan_hash
 from sluice.plan.replay.planning.gaps import read_gaps, with_gaps
+from sluice.plan.replay.planning.range import range_snapshots, resolve_range
 from sluice.plan.replay.planning.range_warnings import is_range_warning
 from sluice.plan.text import format_count, join_some
 from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
@@ -205,9 +207,25 @@ def _plan_continuation(
     copied_offsets = range_plan.offsets - continued.offsets
     warnings = [_explain_continuation(own, copied_offsets, range_plan.offsets, runs)]
     warnings += _merge_warnings(full_plan, range_plan)
+    if range_plan is full_plan and _has_copied_starts(spec, full_plan, _index_copied(runs)):
+        warnings = [warning for warning in warnings if warning.code is not WarningCode.START_DELETED]
     if any(run.offsets and run.plan.expression_rules != choose_rules(spec) for run in runs):
         warnings.append(warn_of_other_rules())
     return with_plan_hash(spec, with_warnings(continued, warnings))
+
+
+def _has_copied_starts(spec: ReplayJobSpec, plan: ReplayPlan, done: ByPartition) -> bool:
+    """Whether the ranges ``done`` reach from each partition's requested start to the first offset that Kafka has."""
+    ranges = {part.source.topic if plan.topics else "": part.source.range for part in spec.parts}
+    if any(map(range_snapshots, ranges.values())):
+        return False
+    for span in list_ranges(plan):
+        asked = resolve_range(ranges[span.place[0]], TopicPartition(*span.place), plan.planned_at, {})
+        first = asked.from_offset or span.start
+        earlier = done.get(span.partition, ())
+        if first and not any(one.start <= first <= span.start <= one.end and one.has_times_of(span) for one in earlier):
+            return False
+    return True
 
 
 def _narrow_partitions(plan: ReplayPlan, uncopied: Sequence[CopiedRange], parallelism: int) -> list[PartitionRange]:

@@ -10,7 +10,7 @@ from sluice.api.schema import TopicSchema
 from sluice.plan.replay.planning import selection
 from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.schema.schema import find_schema_error
-from tests.support.plan_warnings import codes_of, texts_of
+from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.planning.failed_replays import delete, message
 from tests.unit.engine.replay.replays import add_source, put_topic, recreate_topic, write_records
 
@@ -96,6 +96,5 @@ async def test_records_without_a_timestamp_are_not_called_old(world, others):
         write_records(world, 10, world.now, partitions=[1])
     world.job.apply(source={"topic": "source", "range": {"from": {"ago": "1h"}}})
     await world.job.reconcile()
-    codes = codes_of(world.job.status)
-    assert (WarningCode.UNDATED_RECORDS if others else WarningCode.EMPTY_UNDATED_RANGE) in codes
-    assert WarningCode.EMPTY_RANGE not in codes
+    code = WarningCode.UNDATED_RECORDS if others else WarningCode.EMPTY_UNDATED_RANGE
+    assert f"spec.accept: [{code}]" in message(world)

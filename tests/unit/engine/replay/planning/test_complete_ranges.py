@@ -1,0 +1,80 @@
+"""A Copy gets its whole range from a source with late records, open transactions or deleted records, or is refused."""
+
+from datetime import timedelta
+
+from harness.simulation.kafka import NewRecord
+from sluice.plan.warnings.warning_codes import WarningCode
+from tests.support.plan_warnings import codes_of
+from tests.unit.engine.replay.planning.failed_replays import delete
+from tests.unit.engine.replay.replays import add_source, write_records
+
+WEEK = {"retention.ms": str(7 * 86_400_000)}
+
+
+def read(**range_):
+    return {"source": {"topic": "source", "range": {"partitions": [0], **range_}}}
+
+
+def write_old_and_new_batch(world):
+    add_source(world, "source", 0)
+    world.kafka.set_config("source", WEEK)
+    write_records(world, 10, world.now - timedelta(days=8), partitions=[0])
+    write_records(world, 10, world.now - timedelta(hours=1), partitions=[0])
+
+
+async def test_a_quiet_topic_whose_older_records_have_expired_is_copied(world):
+    write_old_and_new_batch(world)
+    world.kafka.topics["source"].partitions[0].move_start(10, "retention")
+    world.job.apply(**read(**{"from": {"ago": "3d"}}))
+
+    await world.job.reconcile()
+
+    assert codes_of(world.job.status) == [WarningCode.OLDER_RECORDS_EXPIRED]
+
+
+async def test_a_batch_of_the_range_that_a_client_has_cut_refuses_the_copy(world):
+    write_old_and_new_batch(world)
+    world.kafka.delete_records("source", 0, 15)
+    world.job.apply(**read(**{"from": {"ago": "3d"}}))
+
+    await world.job.reconcile()
+
+    assert "spec.accept: [StartDeleted]" in world.job.message()
+
+
+async def test_a_deleted_start_that_an_earlier_spec_has_copied_refuses_nothing(world):
+    world.job.apply(source={"topic": "source", "range": {"from": {"offset": 5}, "to": {"offset": 50}}})
+    await world.job.reconcile(2)
+    world.traces.at(50, 50, 50)
+    await world.job.reconcile_until("Completed")
+    await delete(world)
+    world.kafka.delete_records("source", 0, 20)
+    world.job.apply(uid="2", source={"topic": "source", "range": {"from": {"offset": 5}}})
+
+    await world.job.reconcile()
+
+    assert codes_of(world.job.status) == [WarningCode.CONTINUED]
+
+
+async def test_an_estimate_includes_the_offsets_behind_an_open_transaction(world):
+    transaction = world.kafka.begin("checkout")
+    world.kafka.produce("source", 0, *[NewRecord(b"k", b"{}")] * 100, transaction=transaction)
+    world.job.apply(dryRun=True, **read())
+
+    await world.job.reconcile(2)
+
+    assert world.job.status["plan"]["partitions"][0]["end"] == 200
+    assert world.job.status["estimate"]["records"] == 200
+
+
+async def test_an_estimate_finds_the_few_records_of_a_range_among_many_later_ones(world):
+    add_source(world, "source", 0)
+    write_records(world, 10, world.now - timedelta(hours=20), partitions=[0])
+    for _ in range(30):
+        write_records(world, [(b"k", bytes(1000))] * 100, world.now - timedelta(hours=1), partitions=[0])
+    world.job.apply(dryRun=True, **read(to={"ago": "10h"}))
+
+    await world.job.reconcile(2)
+
+    assert world.job.status["plan"]["offsets"] == 3010
+    assert 8 <= world.job.status["estimate"]["records"] <= 12
