@@ -122,7 +122,7 @@ class PartitionRange(Model):
         description=(
             "Offset at which the replay stops reading, if the range has an end time. All records that Sluice sampled "
             "after this offset are newer than the end time. Omitted if no record of the range can come after `end`. "
-            "To read the whole partition, set `source.range.readToEnd`."
+            "To read the whole partition, set `source.range.readToEnd` to true."
         ),
     )
 
