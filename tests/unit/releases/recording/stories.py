@@ -36,7 +36,7 @@ _FILLED_IN = {
     r"\s+": " ",
 }
 """Values for the manual's placeholders. Flags that don't describe the replay are removed."""
-_NOW = "2027-01-05T08:00:00Z"
+NOW = "2027-01-05T08:00:00Z"
 """The time of the replays, which is after all times in the manual."""
 _RECORD_TIMES = ("2013-02-02T12:00:00Z", "2013-02-15T12:00:00Z", "2026-12-01T12:00:00Z", "2027-01-05T07:30:00Z")
 _SNAPSHOT_TIMES = ("2026-12-25T13:00:00Z", "2026-12-25T23:07:43Z")
@@ -77,18 +77,18 @@ def _fill_in(command):
 
 def record_replay(example):
     """Run an example, and return it with its hashes and with the state before it, at its approval and after it."""
-    with _make_simulation() as simulation:
-        recorder = _ReplayRecorder(simulation, copy.deepcopy(example))
+    with make_simulation() as simulation:
+        recorder = ReplayRecorder(simulation, copy.deepcopy(example))
         recorder.prepare()
         return recorder.run()
 
 
 def record_installation():
     """The state of a cluster with two logins of a User, a hold, a deletion window, snapshots and an Archive."""
-    with _make_simulation() as simulation:
+    with make_simulation() as simulation:
         recorder = _StateRecorder(simulation, "shop", "demo")
         recorder.add_cluster("shop", "demo", _ADDRESS, retention={"classes": [{"name": "standard", "keep": "7d"}]})
-        recorder.jump_to(_to_seconds(_NOW))
+        recorder.jump_to(_to_seconds(NOW))
         trimming = {"class": "standard", "untilConsumedBy": {"groups": ["billing"], "atMost": "14d"}}
         recorder.apply("Topic", "orders", partitions=1, retention=trimming)
         recorder.apply("Topic", "departures", partitions=1, retention={"class": "standard"})
@@ -120,8 +120,8 @@ def intervene_in_replays():
         (slow, [glass, (None, "Failed")]),
     ):
         manifest = {"metadata": {"name": "job"}, "spec": {"clusterRef": {"name": "demo"}, **spec}}
-        with _make_simulation() as simulation:
-            recorder, key = _ReplayRecorder(simulation, {"manifest": manifest}), Key("ReplayJob", "default", "job")
+        with make_simulation() as simulation:
+            recorder, key = ReplayRecorder(simulation, {"manifest": manifest}), Key("ReplayJob", "default", "job")
             recorder.prepare()
             simulation.apply(*key, manifest["spec"], user="ann")
             recorder.await_phase(key, "AwaitingApproval")
@@ -143,7 +143,7 @@ def _move_positions_back(simulation):
 
 
 @contextmanager
-def _make_simulation():
+def make_simulation():
     workers = import_module(f"{SIMULATION}.subjects.replays.workers").ReplayWorkers
     bucket = import_module(f"{SIMULATION}.bucket").MemoryBucket(versioned=False)
     with ExitStack() as stack:
@@ -228,7 +228,7 @@ class _StateRecorder:
         }
 
 
-class _ReplayRecorder(_StateRecorder):
+class ReplayRecorder(_StateRecorder):
     """The clusters, topics and groups that one example refers to."""
 
     def __init__(self, simulation, example):
@@ -251,7 +251,7 @@ class _ReplayRecorder(_StateRecorder):
             self.add_billing()
         if "snapshot" in self.text:
             self._take_snapshots()
-        self.jump_to(_to_seconds(_NOW) - 600)
+        self.jump_to(_to_seconds(NOW) - 600)
         self._commit_offsets()
         if "archive" in self.example.get("manifest", {}).get("spec", {}).get("source", ()) or "--archive" in self.text:
             self.add_archive()
@@ -265,7 +265,7 @@ class _ReplayRecorder(_StateRecorder):
         simulation, manifest = self.simulation, self.example["manifest"]
         key = Key("ReplayJob", self.namespace, manifest["metadata"]["name"])
         states = {"before": self.dump()}
-        self.jump_to(_to_seconds(_NOW))
+        self.jump_to(_to_seconds(NOW))
         assert simulation.apply_manifest(manifest, user="ann"), simulation.notices[-1]
         status = self.await_phase(key, "AwaitingApproval")
         plan_hash = (status.get("plan") or status["rewind"])["hash"]
@@ -289,7 +289,7 @@ class _ReplayRecorder(_StateRecorder):
             "runName": run_name(in_ledger),
             "confirmationHash": hash_confirmations(spec),
             "planHash": plan_hash,
-            "appliedAt": _to_seconds(_NOW),
+            "appliedAt": _to_seconds(NOW),
             "records": status.get("progress", {}).get("records"),
             "states": states,
         }
