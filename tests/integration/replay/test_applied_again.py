@@ -105,5 +105,5 @@ async def test_a_larger_range_copies_the_rest_and_a_recreated_target_needs_anoth
     await delete(outside, key)
 
     key = await apply(outside, source, target, "another-name", dryRun=True, **accepted)
-    (told,) = texts_of(await reach_phase(outside, key, "Planned"), WarningCode.COPIED_BEFORE)
+    (told,) = texts_of(await reach_phase(outside, key, "Refused"), WarningCode.COPIED_BEFORE)
     assert f"{outside.namespace}/replay (runId again) copied 400 of these offsets to {target} by" in told

@@ -1,5 +1,6 @@
 """The replays in a release's manual keep their keys, hashes and approvals, and none of them runs a second time."""
 
+import copy
 import json
 
 import pytest
@@ -23,6 +24,21 @@ def list_cases(field):
 
 REPLAYS = list_cases("manifest")
 COMMANDS = list_cases("command")
+
+
+def make_twin(manifest):
+    """The manifest with ``onlyBack`` or ``readToEnd`` added or removed; None if neither field applies to it."""
+    twin = copy.deepcopy(manifest)
+    spec = twin["spec"]
+    part, name = (spec["rewind"], "onlyBack") if "rewind" in spec else (spec["source"].get("range", {}), "readToEnd")
+    if not {"time", "ago"} & part.get("to", {}).keys():
+        return None
+    if not part.pop(name, False):
+        part[name] = True
+    return twin
+
+
+TWINS = [case for case in REPLAYS if make_twin(read_lines(case.values[0], "replays")[case.values[1]]["manifest"])]
 
 
 @pytest.fixture
@@ -118,12 +134,21 @@ def test_an_approval_from_before_the_upgrade_lets_the_replay_run(replay, states,
 
 @pytest.mark.parametrize(("version", "index"), REPLAYS)
 def test_a_finished_replay_does_not_run_again_when_its_manifest_is_applied_again(replay, states, key):
+    check_already_completed(replay["manifest"], states, key)
+
+
+@pytest.mark.parametrize(("version", "index"), TWINS)
+def test_a_finished_replay_does_not_run_again_when_a_redundant_field_is_added_or_removed(replay, states, key):
+    check_already_completed(make_twin(replay["manifest"]), states, key)
+
+
+def check_already_completed(manifest, states, key):
     objects = [body for body in states["finished"]["objects"] if body["kind"] != "ReplayJob"]
     with continue_state(states["finished"] | {"objects": objects}) as simulation:
         before = read_users_data(simulation)
         simulation.wait(2)
 
-        simulation.apply_manifest(replay["manifest"], user="ann")
+        simulation.apply_manifest(manifest, user="ann")
 
         status = wait_for_phase(simulation, key, "AlreadyCompleted", "AwaitingApproval", "Refused")
         assert status["phase"] == "AlreadyCompleted", status["conditions"]

@@ -133,7 +133,8 @@ def test_a_finished_copy_to_another_kafka_does_not_run_again_when_its_source_is_
         assert run_replay(simulation, "mirror", spec)[0] == phase
         spec["ordering"] = "AcceptReordering"
         assert run_replay(simulation, "skipping", spec | {"skipPresent": {"by": "Provenance"}})[0] == "Refused"
-        assert "may copy those records again" in run_replay(simulation, "trial", spec | {"runId": "2"})[1]
+        assert "spec.accept: [CopiedBeforeRestore]" in run_replay(simulation, "trial", spec)[1]
+        assert run_replay(simulation, "mirror", spec | {"runId": "2"})[0] == "Completed"
         assert list_values(second, "mirror") == copied * 2
 
 

@@ -46,7 +46,7 @@ class Copying(Subject):
         self._chance = random.Random(f"copying {simulation.seed}")  # noqa: S311 - it has to be repeatable
         self.spec_chance = random.Random(f"specs {simulation.seed}")  # noqa: S311 - only the draw of acts uses it
         self._numbers = itertools.count(1)
-        self._completed, self.snapshots, self.last = [], [], None
+        self._completed, self._routes, self.snapshots, self.last = [], [], [], None
         if self._chance.random() < 0.5:
             other = simulation.add_kafka(_OTHER_ADDRESS)
             other.authorizer, other.super_users = True, simulation.kafka.super_users
@@ -175,6 +175,11 @@ class Copying(Subject):
             transaction = simulation.kafka.begin("shop-checkout", timeout_ms=600_000)
             self.topics.write_late_records(source, 0, transaction)
             self.topics.write_late_records(source, 0)
+        # These copies repeat one another on purpose, so that they meet records in their targets.
+        routes = {(source, target) for source, _, target in pairs}
+        if any(routes & earlier for other, earlier in self._routes if other != name):
+            spec = spec | {"accept": sorted({*spec.get("accept", ()), "CopiedBefore"})}
+        self._routes.append((name, routes))
         if fault in _INTERRUPTIONS:
             spec = spec | {"pace": {"recordsPerSecond": 4}}
         if fault == "change onError" and "value" not in spec.get("select", {}):

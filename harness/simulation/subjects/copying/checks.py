@@ -116,7 +116,7 @@ class CopyRun:
         for other in earlier_runs:
             if other.name != self.name and (common := own & other._list_copied()):
                 is_told = (
-                    list_warned(self.attempt.status, "CopiedUnlessPresent")
+                    list_warned(self.attempt.status, "CopiedUnlessPresent", "CopiedBefore", "RepeatsPossible")
                     if "skipPresent" in self.spec
                     else "twice" in self.attempt.message
                 )

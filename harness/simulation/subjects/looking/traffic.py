@@ -62,6 +62,8 @@ class Traffic(Subject):
     def replay_into_orders(self):
         """Old records, between markers of today."""
         spec = {"source": {"topic": HISTORY}, "target": {"topic": ORDERS}, "ordering": "AcceptReordering"}
+        if self._copies:  # the same history again
+            spec["accept"] = ["CopiedBefore"]
         if attempt := self.simulation.workers.create(f"history-{len(self._copies)}", spec):
             self._copies.append(attempt)
 

@@ -185,8 +185,11 @@ class Copies(Subject):
 
     @action(1, back=(1, 2, 2), when=_has_attempt)
     def apply_earlier_spec(self, back):
+        """The last spec comes back with ``readToEnd`` added or removed, which leaves it the same replay."""
         earlier = self._log.attempts[-back:][0]
-        self._apply(self._log, earlier.key.name, earlier.spec)
+        read_to_end = None if earlier.spec["source"]["range"].get("readToEnd") else True
+        twin = merge_patch(earlier.spec, {"source": {"range": {"readToEnd": read_to_end}}})
+        self._apply(self._log, earlier.key.name, twin if back == 1 else earlier.spec)
 
     @action(10, always=True, when=_has_failed)
     def follow_advice(self):

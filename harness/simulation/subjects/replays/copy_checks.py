@@ -11,8 +11,6 @@ from harness.simulation.subject import to_seconds
 from harness.simulation.subjects.plan_warnings import list_warned
 from harness.simulation.subjects.replays.workers import Attempt
 
-_OF_REPEATS = ("CopiedBefore", "CopiedUnlessPresent", "UnknownCopies")
-
 
 @dataclass(eq=False)
 class SourceRecord:
@@ -72,7 +70,8 @@ def _describe_records(spec):
     select = spec.get("select", {})
     cel = select.get("value", {}).get("cel")
     rules = spec.get("provenance"), spec.get("skipPresent"), spec.get("ordering") == "SkipSuperseded"
-    return spec["source"]["range"], select.get("key"), cel, rules
+    bounds = {name: bound for name, bound in spec["source"]["range"].items() if name != "readToEnd"}
+    return bounds, select.get("key"), cel, rules
 
 
 class CopyLog:
@@ -175,17 +174,18 @@ class CopyLog:
             )
 
     def _check_repeat(self, earlier, copy):
-        """A record may come twice with another runId, or after a warning in the plan of one of the two replays."""
+        """A record may come twice with another runId, or with a warning if neither filter includes the other."""
         first, second = earlier.attempt, copy.attempt
         skips_present = "skipPresent" in second.spec
         if skips_present and _is_marked(earlier.record):
             self._violate("skipPresent leaves out what the target has", second, copy.source)
         if first.key == second.key and first.run != second.run:
             return
-        is_told = any(
-            list_warned(one.status, *_OF_REPEATS) for one in self.attempts if one.run in (first.run, second.run)
-        )
-        if not is_told or (first.run == second.run and not skips_present):
+        own, others = (one.spec.get("select", {}).keys() for one in (second, first))
+        if own <= others or others <= own:
+            self._violate("a replay that would copy a record twice is refused", second, copy.source)
+        runs = [one for one in self.attempts if one.run in (first.run, second.run)]
+        if not any(list_warned(one.status, "RepeatsPossible", "CopiedUnlessPresent") for one in runs):
             self._violate("no record is copied twice without a word", second, copy.source)
 
     def _check_whole(self, attempt, source_topic):

@@ -83,6 +83,8 @@ class SharedReplays(Subject):
         """Copy one topic into the other; from the Archive, if the history has one."""
         read = {"topic": source} | ({"archive": {"name": ARCHIVE.name}} if self.simulation.archive.exists else {})
         spec = {"source": read, "target": {"topic": OTHER[source]}, "ordering": "AcceptReordering"}
+        if repeats:
+            spec["accept"] = ["CopiedBefore"]
         self._create("copy", merge_patch(spec, COPY_OPTIONS[option]) | {"provenance": "Headers"}, state, repeats)
 
     @action(2.5, when=_has_room, waiting=_MOSTLY, back=_MOSTLY, state=_STATES, repeats=_MOSTLY)

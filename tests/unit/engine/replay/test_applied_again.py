@@ -36,6 +36,7 @@ async def completed(world: World, **spec: Any) -> None:
     world.job.apply(uid="0", **spec)
     await world.job.reconcile(2)
     world.traces.at(100, 100, 100)
+    write_records(world, 100, topic="target")
     await world.job.reconcile()
     assert world.job.phase == "Completed"
 
@@ -257,35 +258,35 @@ async def test_the_plan_says_who_has_copied_the_same_under_another_name(world: W
     world.traces.rename("shop/rf/v1/0123")
     await delete(world)
     world.traces.lose_audit()
-    world.job.apply(uid="1", dryRun=True)
+    world.job.apply(uid="1", dryRun=True, ordering="AcceptReordering")
     await world.job.reconcile()
     shared = SharedOffsets(job="shop/rf", target="target", when="by 2026-11-24T00:00:00Z", copied=300)
     assert warn_of_repeats(shared, has_own_filter=False) in warnings_of(world.job.status)
 
 
 @pytest.mark.parametrize(
-    ("spec", "name", "is_told"),
+    ("spec", "name", "code"),
     [
-        ({"dryRun": True}, "first", False),
-        ({"dryRun": True}, "second", True),
-        ({"dryRun": True, "runId": "2"}, "first", True),
-        ({}, "first", True),
+        ({"dryRun": True}, "first", None),
+        ({"dryRun": True}, "second", "CopiedBefore"),
+        ({"dryRun": True, "runId": "2"}, "first", "RepeatsPossible"),
+        ({"accept": ["CopiedBefore"]}, "first", "CopiedBefore"),
     ],
 )
 async def test_a_dry_run_does_not_warn_of_the_replay_that_it_stands_for(
-    world: World, spec: dict[str, Any], name: str, is_told: bool
+    world: World, spec: dict[str, Any], name: str, code: str | None
 ) -> None:
     await completed(world)
     world.traces.rename("ns/first/v1/0123")
     await delete(world)
     world.traces.lose_audit()
-    world.job.apply(uid="1", **spec)
+    world.job.apply(uid="1", ordering="AcceptReordering", **spec)
     world.merge(JOB, {"metadata": {"annotations": {DRY_RUN_OF: name}}})
     await world.job.reconcile()
-    assert (WarningCode.COPIED_BEFORE in codes_of(world.job.status)) == is_told
+    assert {"CopiedBefore", "RepeatsPossible"}.intersection(codes_of(world.job.status)) == ({code} if code else set())
 
 
-async def test_of_two_that_run_side_by_side_the_second_says_so(world: World) -> None:
+async def test_of_two_that_run_side_by_side_the_second_is_refused(world: World) -> None:
     world.job.apply()
     await world.job.reconcile(2)
     world.traces.at(50, 50, 50)
@@ -297,10 +298,12 @@ async def test_of_two_that_run_side_by_side_the_second_says_so(world: World) -> 
     world.traces.positions.clear()
     world.traces.rename(key)
     world.restart()
-    world.job.apply(uid="2", runId="mine")
+    write_records(world, 50, topic="target")
+    world.job.apply(uid="2", runId="mine", ordering="AcceptReordering")
     await world.job.reconcile()
     shared = SharedOffsets(job="ns/other", target="target", when="since 2026-11-24T00:00:00Z", copied=150, left=150)
-    assert warn_of_repeats(shared, has_own_filter=False) in warnings_of(world.job.status)
+    assert world.job.phase == "Refused"
+    assert warn_of_repeats(shared, has_own_filter=False).text in message(world)
 
 
 async def test_a_replay_beside_one_with_a_filter_is_told_of_that_filter(world: World) -> None:

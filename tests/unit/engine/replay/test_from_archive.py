@@ -522,7 +522,9 @@ async def test_a_replay_from_kafka_is_warned_of_one_from_the_archive(world, arch
     await start_replay(world, **read_from())
     world.traces.at(70, 70, 70, topic="target")
     world.job.key = JOB._replace(name="second")
-    (repeats,) = texts_of(await plan(world, uid="2"), WarningCode.COPIED_BEFORE)
+    write_records(world, 70, topic="target")
+    planned = await plan(world, uid="2", dryRun=True, ordering="AcceptReordering", accept=["CopiedBefore"])
+    (repeats,) = texts_of(planned, WarningCode.COPIED_BEFORE)
     assert " 30 " in repeats
 
 

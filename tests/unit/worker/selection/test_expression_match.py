@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from sluice.cel.expressions import compile_cel
 from sluice.engine.replay.assignment import build_record_rules
 from sluice.plan.admission.rules import ClusterView, list_refusals
+from sluice.plan.records.record_redaction import strip_record_text
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
@@ -88,6 +89,13 @@ def test_an_expression_that_is_too_costly_ends_the_replay_whatever_on_error_says
     log: list[Row] = [(b"k", b'"a"', [], 0)]
     with pytest.raises(InvalidRecordError, match=r"partition 3, offset 0: .*more than 5,000,000 steps"):
         pieces_of(log_bytes([SourceBatch(log, 0)]), asked("size([value]" + ".map(a, a + a)" * 60 + ") == 1", on_error))
+
+
+def test_a_failure_marks_the_literal_that_it_quotes_so_that_the_audit_log_leaves_it_out() -> None:
+    log: list[Row] = [(b"k", b'{"users": {}}', [], 0)]
+    with pytest.raises(InvalidRecordError, match="jane is missing") as failure:
+        pieces_of(log_bytes([SourceBatch(log, 0)]), asked("value.users['jane'] == 1"))
+    assert "jane" not in strip_record_text(str(failure.value))
 
 
 def test_behind_confluents_prefix() -> None:

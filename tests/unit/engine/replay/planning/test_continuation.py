@@ -179,10 +179,11 @@ async def test_another_expression_waits_for_people_to_choose_and_both_ways_work(
     assert (world.job.phase, ranges(world)) == ("Running", WHOLE)
     assert [at.offset for at in world.traces.positions.values()] == [60, 60, 60]
     await delete(world)
-    world.job.apply(uid="3", select=other, runId="whole")
+    write_records(world, 60, topic="target")
+    world.job.apply(uid="3", select=other, runId="whole", ordering="AcceptReordering")
     await world.job.reconcile(2)
     assert (world.job.phase, ranges(world)) == ("Running", WHOLE)
-    (repeats,) = texts_of(world.job.status, WarningCode.COPIED_BEFORE)
+    (repeats,) = texts_of(world.job.status, WarningCode.REPEATS_POSSIBLE)
     assert repeats.startswith("ReplayJob ns/job copied 180 ")
 
 

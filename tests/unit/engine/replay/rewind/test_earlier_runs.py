@@ -151,3 +151,40 @@ async def test_an_offset_that_was_chosen_before_a_restore_is_refused(world, monk
     restore_topics(world, monkeypatch, {"old": find_topic_id(world, "orders")})
     await world.job.reconcile_until(phase)
     assert world.rewind.moves == (phase == "Completed")
+
+
+def apply_shift(world, uid, *, only_back):
+    world.job.apply(uid=uid, mode="Rewind", rewind={"group": "billing", "to": {"shift": -10}, "onlyBack": only_back})
+
+
+@pytest.mark.parametrize("was_set", [False, True], ids=["added", "removed"])
+@pytest.mark.parametrize(
+    ("spec_is_in", "phase"), [("ledger", "AlreadyCompleted"), ("key", "AlreadyCompleted"), ("audit log", "Refused")]
+)
+async def test_a_finished_rewind_does_not_run_again_when_only_back_is_added_or_removed(
+    world, was_set, spec_is_in, phase
+):
+    apply_shift(world, "first", only_back=was_set)
+    await world.job.reconcile_until("Completed")
+    if spec_is_in == "key":
+        forget_spec_hashes(world)
+        world.traces.lose_audit()
+    if spec_is_in == "audit log":
+        world.traces.texts.clear()
+
+    apply_shift(world, "second", only_back=not was_set)
+    await world.job.reconcile_until(phase)
+
+    assert world.rewind.list_offsets() == [90, 90, 90]
+
+
+@pytest.mark.parametrize("was_set", [False, True], ids=["added", "removed"])
+async def test_a_cancelled_rewind_stays_cancelled_when_only_back_is_added_or_removed(world, was_set):
+    apply_shift(world, "first", only_back=was_set)
+    world.job.annotate(cancel="a")
+    await world.job.reconcile_until("Cancelled")
+
+    apply_shift(world, "second", only_back=not was_set)
+    await world.job.reconcile_until("Cancelled")
+
+    assert world.rewind.moves == 0

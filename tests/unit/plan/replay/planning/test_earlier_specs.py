@@ -20,7 +20,7 @@ from sluice.plan.replay.planning.changed_spec import (
     warn_of_continuation,
     warn_of_continuation_after_skips,
 )
-from sluice.plan.replay.planning.duplicate_warnings import RepeatFinder, find_repeats
+from sluice.plan.replay.planning.duplicate_warnings import RepeatFinder, find_repeats, is_new_rival
 from sluice.plan.replay.planning.earlier_replays import (
     CopiedRange,
     EarlierReplay,
@@ -255,10 +255,10 @@ def test_each_partition_is_compared_with_its_own_past_alone(monkeypatch) -> None
     assert len(compared) <= 20 * 500
 
 
-def test_read_to_end_after_a_finished_replay_reads_only_what_was_not_read() -> None:
+def test_a_longer_lateness_after_a_finished_replay_reads_only_what_was_not_read() -> None:
     month = {"from": {"time": "2013-02-01T00:00:00Z"}, "to": {"time": "2013-03-01T00:00:00Z"}}
     before = spec(source={"topic": "source", "range": month})
-    whole = spec(source={"topic": "source", "range": {**month, "readToEnd": True}})
+    whole = spec(source={"topic": "source", "range": {**month, "latenessSeconds": 86_400}})
     found = applied(whole, plan((0, 200), since=0, until=24), earlier(before, plan((0, 110), since=0, until=24)))
     assert ranges(found) == [(110, 200)]
 
@@ -303,7 +303,8 @@ def test_what_finds_present_records_by_itself_runs_and_says_so() -> None:
     before = earlier(spec(), plan((0, 100)), 60)
     found = applied(looks, plan((0, 100)), before)
     assert ranges(found) == [(0, 100)]
-    assert "except those that spec.skipPresent finds there" in warnings(looks, plan((0, 100)), [before])[0]
+    stopped = replace(before, open=False)
+    assert "except those that spec.skipPresent finds there" in warnings(looks, plan((0, 100)), [stopped])[0]
 
 
 def test_what_was_completed_under_an_earlier_release_is_told_and_not_refused() -> None:
@@ -441,6 +442,39 @@ def test_of_many_replays_the_latest_are_named() -> None:
     assert [text.split()[1] for text in told] == [*(f"shop/rf-{n}" for n in (7, 6, 5, 4, 3)), "more"]
     assert told[-1] == "3 more ReplayJobs copied some of these offsets to target"
     assert warnings(spec(), plan((0, 100)), many[:6])[-1].startswith("1 more ReplayJob copied")
+
+
+def test_a_replay_that_refuses_the_plan_is_named_before_later_ones_that_do_not() -> None:
+    repeats = RepeatFinder(spec(), plan((0, 100)), "shop/own/v1/0123/last")
+    repeats.add(replace(other("rf"), at="2026-01-01"))
+    for number in range(8):
+        repeats.add(replace(other("own"), key=f"shop/own/v1/0123/run-{number}"))
+
+    assert repeats.warnings()[0].code is WarningCode.COPIED_BEFORE
+
+
+@pytest.mark.parametrize(("since", "is_repeat"), [(None, True), (-1, True), (1, False)])
+def test_after_a_restore_a_range_that_starts_after_an_earlier_plan_is_no_repeat(
+    since: int | None, is_repeat: bool
+) -> None:
+    before = other("rf", copied={}, restored=True)
+
+    assert bool(warnings(spec(), plan((0, 100), since=since), [before])) == is_repeat
+
+
+@pytest.mark.parametrize(("hours", "is_rival"), [(-1, True), (1, False)])
+def test_of_two_plans_that_wait_for_their_start_the_older_one_runs(hours: int, is_rival: bool) -> None:
+    waiting = other("rf", 0, 0, begun=False, plan=plan((0, 100)).model_copy(update={"planned_at": hour(hours)}))
+
+    assert is_new_rival("shop/own/v1/0123", plan((0, 100)), waiting, takes_over=False) == is_rival
+
+
+def test_a_plan_that_an_earlier_release_has_warned_of_a_repeat_may_start() -> None:
+    repeats = RepeatFinder(spec(), plan((0, 100)))
+    repeats.add(running := other("rf", 60, 0))
+    warned = with_warnings(plan((0, 100)), repeats.warnings())
+
+    assert not is_new_rival("shop/own/v1/0123", warned, running, takes_over=False)
 
 
 @pytest.mark.parametrize("ids", [{"source": "other"}, {"target": "other"}, {"source": "", "target": ""}])
