@@ -19,3 +19,5 @@ class Risk(StrEnum):
     FIELDS_DROPPED = "FieldsDropped"
     VALUES_UNCONVERTED = "ValuesUnconverted"
     SCHEMA_IDS_UNCHANGED = "SchemaIdsUnchanged"
+    SHORT_RETENTION = "ShortRetention"
+    KEYS_SPLIT = "KeysSplit"

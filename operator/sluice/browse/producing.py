@@ -21,6 +21,7 @@ from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.single_requests import produce_batch
 from sluice.plan.browse.produce_partition_choice import KeyPlacer
+from sluice.plan.browse.produce_risks import ProduceGuard
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputLineError, NewRecord
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
@@ -57,7 +58,6 @@ class RecordProducer:
         acknowledged: records that Kafka has.
         written: by partition, the offsets of the first and the last of them.
         last_line: the highest line among them.
-        misplaced: records that were given another partition than that of their key.
         placer: chooses the partitions of keys, and has notes on what it has assumed.
     """
 
@@ -67,19 +67,21 @@ class RecordProducer:
         topic: TopicDescription,
         partitioner: Partitioner | None,
         sample: Sequence[RawRecord] | None = None,
+        guard: ProduceGuard | None = None,
     ) -> None:
         """``partitioner``: the one that the Topic declares. ``sample``: some records, if the topic can be read."""
         self._session = session
         self._topic = topic
         self._count = len(topic.partitions)
         self.placer = KeyPlacer(self._count, partitioner, sample, hash_key)
-        self._keyless = secrets.randbelow(self._count)
+        self._guard = guard or ProduceGuard(topic.name)
+        self._keyless = secrets.choice(sorted(self._guard.protected) or range(self._count))
         self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)
         self._connections = AsyncExitStack()
         self._brokers: BrokerConnections | None = None
         self._identity: tuple[int, int] | None = None
         self.written: dict[int, tuple[int, int]] = {}
-        self.acknowledged = self.last_line = self.misplaced = 0
+        self.acknowledged = self.last_line = 0
 
     @property
     def in_doubt(self) -> int:
@@ -92,8 +94,10 @@ class RecordProducer:
         return min((queue.batches[0][0].line for queue in self._queues.values() if queue.batches), default=None)
 
     def add(self, record: NewRecord) -> None:
-        """Queue a record for `flush`. Raises InputLineError if it has no partition."""
-        queue = self._queues[self._choose_partition(record)]
+        """Queue a record for `flush`. Raises InputLineError if it has no partition, or the guard rejects it."""
+        partition = self._choose_partition(record)
+        self._guard.check(record, partition, self.placer)
+        queue = self._queues[partition]
         size = 20 + sum(len(part or b"") for part in chain((record.key, record.value), *record.headers))
         if not queue.batches or queue.last_bytes + size > _BATCH_BYTES:
             queue.batches.append([])
@@ -102,10 +106,7 @@ class RecordProducer:
         queue.batches[-1].append(record)
 
     def _choose_partition(self, record: NewRecord) -> int:
-        """Return the record's own partition, or else that of its key, or else the one for all records without a key.
-
-        A record whose own partition differs from that of its key is counted in ``misplaced``.
-        """
+        """Return the record's own partition, or else that of its key, or else the one for all records without a key."""
         if record.partition is None:
             if record.key is None:
                 return self._keyless
@@ -119,7 +120,6 @@ class RecordProducer:
                 record.line,
                 f"{has}: partition {record.partition} doesn't exist, so choose another one or omit the partition",
             )
-        self.misplaced += record.key is not None and self.placer.find(record.key) not in (None, record.partition)
         return record.partition
 
     async def flush(self) -> None:

@@ -6,6 +6,7 @@ from typing import Annotated, Final
 
 import typer
 
+from sluice.api.produce_risks import ProduceRisk
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName
 from sluice.cli.browse.range_options import Limit, Partitions, RangeEnd, RangeFlags, RangeStart
 from sluice.cli.options import Context, Namespace, RecordOutput, add_commands
@@ -151,6 +152,16 @@ def produce(
         bool,
         typer.Option("--hex", help="Treat keys, values and header values that start with 0x as hexadecimal bytes."),
     ] = False,
+    accept: Annotated[
+        list[ProduceRisk] | None,
+        typer.Option(
+            metavar="CODE",
+            help=(
+                "Write records in spite of the risk with this code: ShortRetention, KeysSplit or TimestampInSeconds. "
+                "Can be repeated."
+            ),
+        ),
+    ] = None,
     cluster: OfCluster = None,
     user: AsUser = None,
     config: ConfigFile = None,
@@ -163,8 +174,8 @@ def produce(
     partition that the topic's producers use for it. The command stops at the first invalid line, and reports how many
     records Kafka has acknowledged, and their positions.
 
-    With --input json, a record keeps the timestamp in its line, so retention may delete an old record soon after you
-    write it. To use the current time instead, remove the time and timestamp fields.
+    With --input json, a record keeps the partition and the timestamp in its line. The command rejects a partition
+    that contradicts the key, and a timestamp for which Kafka would delete the record immediately.
 
     \b
     Examples:
@@ -190,7 +201,15 @@ def produce(
     if is_hex and is_json and not header:
         fail('--hex is for plain lines: with --input json, set "keyForm" or "valueForm" to "hex"', _USAGE)
     separator = key_separator and key_separator.replace(r"\t", "\t")
-    given = InputFlags(is_json=is_json, key=key, separator=separator, headers=headers, partition=partition, hex=is_hex)
+    given = InputFlags(
+        is_json=is_json,
+        key=key,
+        separator=separator,
+        headers=headers,
+        partition=partition,
+        hex=is_hex,
+        accept=tuple(accept or ()),
+    )
     raise typer.Exit(
         asyncio.run(run_produce(AccessFlags(cluster, user, config, namespace, context), topic, file, given))
     )

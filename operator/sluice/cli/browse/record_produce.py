@@ -21,12 +21,15 @@ from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.printing import print_note
 from sluice.cli.usage_errors_and_suggestions import fail
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.record_errors import MissingPermissionError
 from sluice.plan.browse.produce_input_mistakes import TOMBSTONE_ADVICE
+from sluice.plan.browse.produce_risks import ProduceGuard
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
+from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, NewRecord, RecordParser
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.records.record_expiry import EXPIRY_CONFIGS, RecordExpiry
 from sluice.plan.text import format_count, join_some
 from sluice.schema.schema_text_and_versions import make_text
 
@@ -36,6 +39,7 @@ if TYPE_CHECKING:
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000
+_DEFAULT_RETENTION_MS: Final = 604_800_000
 _MOST_PARTITIONS: Final = 12
 _EMPTY_LINES: Final = "Empty lines were skipped"
 _OLD_TIMESTAMPS: Final = (
@@ -97,7 +101,32 @@ async def _prepare(to: Connected, flags: AccessFlags, given: InputFlags) -> tupl
     has_keys = given.is_json or given.key is not None or given.separator is not None
     sample = await _look_at_keys(to, flags) if has_keys else None
     parser = RecordParser(given, schemas, framed_keys=framed_keys, sample=sample or ())
-    return parser, RecordProducer(to.session, described, spec.partitioner if spec else None, sample)
+    guard = await _make_guard(to.session, described, resource, given)
+    return parser, RecordProducer(to.session, described, spec.partitioner if spec else None, sample, guard)
+
+
+async def _make_guard(
+    session: KafkaSession, topic: TopicDescription, resource: Topic | None, given: InputFlags
+) -> ProduceGuard:
+    """The checks of the records for a topic. Only JSON lines can have timestamps for which its retention matters."""
+    config = await _read_retention(session, topic.name, resource) if given.is_json else {}
+    expiry = RecordExpiry.of(config, int(time.time() * 1000))
+    if expiry is None:
+        return ProduceGuard(topic.name, given.accept)
+    places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
+    newer = await session.admin.each_offset(dict.fromkeys(places, expiry.kept_from_ms))
+    protected = [place.partition for place, first in newer.found.items() if first.offset is not None]
+    return ProduceGuard(topic.name, given.accept, expiry, protected)
+
+
+async def _read_retention(session: KafkaSession, topic: str, resource: Topic | None) -> Mapping[str, str]:
+    """A topic's `EXPIRY_CONFIGS`. Few Users may describe them, so the Topic and Kafka's default may have to do."""
+    with suppress(KafkaRefusedError):
+        config = (await session.admin.describe_topic_configs({topic: EXPIRY_CONFIGS})).get(topic, {})
+        return {key: one.value for key, one in config.items() if one.value is not None}
+    applied = resource.status.retention if resource else None
+    retention_ms = applied.longest_ms if applied else _DEFAULT_RETENTION_MS
+    return {"retention.ms": str(retention_ms), **(resource.spec.config if resource else {})}
 
 
 def _require_accepted_schema(topic: Topic, schemas: RecordSchemas) -> None:
@@ -156,20 +185,30 @@ async def _write_lines(descriptor: int, parser: RecordParser, producer: RecordPr
     chunk = b"?"
     while chunk:
         chunk = await _read_chunk(descriptor)
-        old = time.time() * 1000 - _OLD_MS
+        records: list[NewRecord] = []
         try:
-            for number, line in splitter.split(chunk):
-                if not line.strip(" "):
-                    notes[_EMPTY_LINES] = None
-                    continue
-                record = parser.parse(number, line)
-                producer.add(record)
-                if record.timestamp is not None and 0 <= record.timestamp < old:
-                    notes[_OLD_TIMESTAMPS] = None
+            try:
+                for number, line in splitter.split(chunk):
+                    if line.strip(" "):
+                        records.append(parser.parse(number, line))
+                    else:
+                        notes[_EMPTY_LINES] = None
+            finally:
+                _add_records(records, producer, notes)
         except InputLineError:
             await producer.flush()
             raise
         await producer.flush()
+
+
+def _add_records(records: Sequence[NewRecord], producer: RecordProducer, notes: dict[str, None]) -> None:
+    """Queue the records that have arrived together. All of them show the partitioner by which the first is judged."""
+    producer.placer.learn((one.key, one.partition) for one in records if one.key and one.partition is not None)
+    old = time.time() * 1000 - _OLD_MS
+    for record in records:
+        producer.add(record)
+        if record.timestamp is not None and 0 <= record.timestamp < old:
+            notes[_OLD_TIMESTAMPS] = None
 
 
 async def _read_chunk(descriptor: int) -> bytes:
@@ -190,11 +229,6 @@ async def _read_chunk(descriptor: int) -> bytes:
 def _summarise(topic: str, parser: RecordParser, producer: RecordProducer) -> list[str]:
     """Return the closing notes: where records were written, how many Kafka has acknowledged, and what is uncertain."""
     lines = [*parser.notes, *producer.placer.notes] if producer.acknowledged or producer.in_doubt else []
-    if producer.misplaced:
-        lines.append(
-            f"{format_count(producer.misplaced, 'record', 'were')} written to a partition that doesn't match the "
-            "record's key"
-        )
     if producer.written:
         lines.append(_describe_positions(topic, producer.written))
     total = f"Kafka acknowledged {format_count(producer.acknowledged, 'record')} in topic {topic}"

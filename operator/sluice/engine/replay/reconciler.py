@@ -63,7 +63,7 @@ class ReplayJobReconciler:
             Wanted.RUN: (running.restore_plan, running.watch),
             Wanted.SUSPEND: (running.watch, running.renew_suspended),
         }
-        planner = starting.ReplayPlanner()
+        self._planner = planner = starting.ReplayPlanner()
         run = (running.prepare_workers, *self._watch[Wanted.RUN])
         self._steps: Mapping[ReplayAction, Sequence[ReplayJobStep[ReplayPass]]] = {
             ReplayAction.PLAN: (planner.plan,),
@@ -195,7 +195,8 @@ class ReplayJobReconciler:
             state, current = await dismissal.read_entry(context, job, kafkas, ledger)
             return await self._run(job, self._dismissal_steps[next_action(state, wish_of(job))], current)
         state, current = await starting.read_entry(context, job, kafkas, ledger)
-        return await self._run(job, self._steps[next_action(state, wish_of(job))], current)
+        async with self._planner.take_turn(job):
+            return await self._run(job, self._steps[next_action(state, wish_of(job))], current)
 
     async def _reconcile_rewind(self, job: ReplayJob) -> Outcome:
         """Carry out a Rewind or its undo. After its end, apply the TTL, and keep the group's offsets in range.

@@ -2,15 +2,15 @@
 
 import asyncio
 import logging
-from collections.abc import Sequence
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Final
 from weakref import WeakValueDictionary
 
-from sluice.api.objects import Key, ReplayJob
+from sluice.api.objects import Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayJobSpec, ReplayPhase
+from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_selection import Provenance
@@ -31,10 +31,11 @@ from sluice.engine.replay.planning.changed_spec import check_order, check_still_
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.planning.estimate import estimate_dry_run, explain_no_estimate
 from sluice.engine.replay.planning.expression_checks import restore_expression_warnings
-from sluice.engine.replay.planning.frozen_plan import make_frozen_plan, recheck_plan, refresh_entry_warnings
+from sluice.engine.replay.planning.frozen_plan import make_frozen_plan, recheck_begun, recheck_plan
 from sluice.engine.replay.planning.repeats import check_repeats, hide_own_filter
 from sluice.engine.replay.planning.residency import explain_residency_breach
 from sluice.engine.replay.planning.schemas import recover_schemas
+from sluice.engine.replay.planning.target_checks import check_turn
 from sluice.engine.replay.step import ReplayPass
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import get_readable
@@ -55,9 +56,10 @@ from sluice.plan.replay.planning.frozen_plan import empty_plan, refuse_risks
 from sluice.plan.replay.planning.missing_estimate import needs_estimate
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting, source_topic, starts_at_first_waiting
+from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.recreated_topics import name_sources
-from sluice.plan.replay.state_machine import ReplayState
+from sluice.plan.replay.state_machine import ReplayState, ReplayWish, wish_of
 from sluice.plan.replay.status_messages import ReplayReport, describe_plan, report_refused
 from sluice.plan.replay.suspend_resume_cancel import wanted_state
 from sluice.plan.times import format_time
@@ -98,13 +100,24 @@ class ReplayPlanner:
 
     def __init__(self) -> None:
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
-        """By dead-letter topic, or by source and target: a replay has to find the plan of another in the ledger."""
+        """By dead-letter topic, or by a Copy's target: a replay has to find the plan of another in the ledger."""
+
+    @asynccontextmanager
+    async def take_turn(self, job: ReplayJob) -> AsyncIterator[None]:
+        """While a Copy is planned or started, keep other Copies to the same topics from doing either."""
+        is_starting = job.spec.mode is Mode.COPY and job.status.start_time is None and wish_of(job) is ReplayWish.RUN
+        cluster = cluster_key(destination_cluster(job.spec), job.namespace)
+        async with AsyncExitStack() as turns:
+            # The locks are sorted, so that two replays can't wait for each other.
+            for name in sorted(set(job.spec.targets)) if is_starting else ():
+                await turns.enter_async_context(self._turns.setdefault(f"{cluster} {name}", asyncio.Lock()))
+            yield
 
     async def plan(self, job: ReplayJob, current: ReplayPass) -> ReplayReport:
         """Freeze a plan in the ledger, or refuse the replay."""
-        async with AsyncExitStack() as turns:
-            for name in _list_turns(job.spec):
-                await turns.enter_async_context(self._turns.setdefault(name, asyncio.Lock()))
+        if not is_redrive_from_waiting(job.spec):
+            return await self._plan(job, current)
+        async with self._turns.setdefault(job.spec.source.topic, asyncio.Lock()):
             return await self._plan(job, current)
 
     async def plan_dismissal(self, job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -137,15 +150,6 @@ class ReplayPlanner:
             entry = replace(entry, schemas=schemas, lasting=new_plan.lasting, leader_epochs=planned.leader_epochs)
             await _freeze_entry(job, current, entry)
         return await _report_with_estimate(job, current, planned.plan, schemas, withheld=preview.withheld)
-
-
-def _list_turns(spec: ReplayJobSpec) -> list[str]:
-    """The locks that planning takes. They are sorted, so that two replays can't wait for each other."""
-    if is_redrive_from_waiting(spec):
-        return [spec.source.topic]
-    if spec.mode is not Mode.COPY or spec.dry_run:
-        return []
-    return sorted(f"{part.source.topic} {part.target.topic}" for part in spec.parts)
 
 
 async def show_plan(job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -202,6 +206,7 @@ async def recheck(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
     why = why or explain_missing_confirmation(job.spec, find_at_most_once(context, job, written_topics(job.spec)))
     why = why or await check_still_waiting(context, current.kafkas.target, job, entry.plan)
     why = why or await check_repeats(context, current.kafkas.target, job, entry)
+    why = why or await check_turn(context, current.kafkas, job, entry.plan)
     if why is None:
         entry, why = await recheck_plan(context, current.kafkas, job, entry)
     if why is not None:
@@ -223,17 +228,22 @@ async def approve_takeover(job: ReplayJob, current: ReplayPass) -> ReplayReport 
 
 
 async def recheck_takeover(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
-    """Refuse to continue another object's replay if others have taken its records since; else renew the warnings."""
+    """Refuse to continue another object's replay if the rest of its plan can no longer run; else renew the warnings."""
     if not current.takes_over:
         return None
     context = current.context
     kafkas = current.kafkas
     why = await check_still_waiting(context, kafkas.target, job, current.entry.plan)
     why = why or await check_repeats(context, kafkas.target, job, current.entry)
-    if why is not None:
-        return report_refused(why)
-    current.entry = await refresh_entry_warnings(context, kafkas, current.ledger, job, current.entry)
-    return None
+    plan = current.entry.plan
+    positions = {place: at.offset for place, at in (await positions_of(kafkas.target, job)).items()}
+    # Without a position, the replay fails instead of copying anything.
+    parts = [part.model_copy(update={"start": positions.get(part.place, part.end)}) for part in plan.partitions]
+    rest = plan.model_copy(update={"partitions": parts})
+    why = why or await check_turn(context, kafkas, job, rest)
+    if why is None:
+        current.entry, why = await recheck_begun(context, kafkas, current.ledger, job, current.entry, rest)
+    return report_refused(why) if why else None
 
 
 async def read_entry(

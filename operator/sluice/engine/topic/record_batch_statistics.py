@@ -16,8 +16,9 @@ from sluice.kafka.records.columns import BatchColumns, RecordColumns, TooMuchErr
 from sluice.kafka.records.key_hashes import hash_for_partitions
 from sluice.kafka.records.records import ERASURE_HEADER, control_type
 from sluice.kafka.records.schema_id_framing import group_by_frame
+from sluice.plan.records.partitioner_inference import HASHES, PlacedKey
 from sluice.plan.topic.full_scan import LogCounts
-from sluice.plan.topic.partitioners import HASHES, MOST_EVIDENCE, MisplacedKey, WriterTally
+from sluice.plan.topic.partitioners import MOST_EVIDENCE, WriterTally
 
 _MOST_WRITERS: Final = 1000
 _RECORDS_TOGETHER: Final = 20_000
@@ -163,7 +164,7 @@ class LogTally:
             # The evidence consists of the distinct keys with the lowest hashes.
             _, first_of_each_key = np.unique(hashes[own_misplaced, 0], return_index=True)
             lowest = own_misplaced[first_of_each_key[:MOST_EVIDENCE]]
-            new = (MisplacedKey(tuple(row), number) for row in hashes[lowest].tolist())
+            new = (PlacedKey(tuple(row), number) for row in hashes[lowest].tolist())
             writer.evidence = sorted({*writer.evidence, *new})[:MOST_EVIDENCE]
 
     def _find_writer(self, producer: int, is_transactional: bool, example: tuple[int, int]) -> WriterTally:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import timedelta
 from typing import Final
 
-from sluice.plan.times import FIRST_TIME, format_rfc3339
+from sluice.plan.times import FIRST_TIME, format_ms, format_rfc3339
 
 TOMBSTONE_ADVICE: Final = 'To write a tombstone, give {"key": "…", "value": null} with --input json'
 _AS_MEANT: Final = "If this is intended, pass it as a string with --input json"
@@ -101,6 +101,16 @@ def describe_wrong_unit(number: float, unit: str, per_second: int) -> str | None
                 f' such as "{meant}"'
             )
     return None
+
+
+def describe_timestamp_in_seconds(timestamp: int | None) -> str | None:
+    """The refusal of a record's timestamp that is a time early in 1970, and a likely one in seconds."""
+    if timestamp is None or not _LIKELY_SECONDS[0] <= timestamp < _LIKELY_SECONDS[1]:
+        return None
+    return (
+        f"the timestamp {timestamp} looks like seconds, but as milliseconds it is {format_ms(timestamp)}: for "
+        f"{format_ms(timestamp * 1000)}, write {timestamp * 1000}"
+    )
 
 
 def describe_false_tombstone(value: str) -> str | None:

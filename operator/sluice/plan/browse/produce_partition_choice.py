@@ -3,17 +3,15 @@
 Compaction and order hold within a partition only. So a tombstone in another partition than its record deletes nothing.
 """
 
-from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from sluice.api.choices import Partitioner
 from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.records.partitioner_inference import HASHES, HashKey, KeySample, infer_partitioner
 from sluice.plan.text import format_count
 
-_HASHES: Final = (Partitioner.MURMUR2, Partitioner.CRC32, Partitioner.FNV1A)
-_KEYS_FOR_A_STRAY: Final = 10
-"""A partitioner is taken for that of the topic's writers if it misses at most one in so many keys."""
 _DECLARE: Final = "spec.partitioner in the Topic"
 
 
@@ -29,7 +27,7 @@ class KeyPlacer:
         partitions: int,
         declared: Partitioner | None,
         sample: Sequence[RawRecord] | None,
-        hash_key: Callable[[bytes, Partitioner], int],
+        hash_key: HashKey,
     ) -> None:
         """Choose the partitioner: the one that the Topic has ``declared``, or else those that fit the ``sample``.
 
@@ -51,40 +49,29 @@ class KeyPlacer:
                 f"producers use another partitioner, set {_DECLARE}"
             )
         elif declared is None and self._seen:
-            self._fitting, self._reason = self._infer()
+            inferred = infer_partitioner(((one.key, one.partition) for one in sample or ()), partitions, hash_key)
+            self._fitting, self._reason = inferred.fitting, _describe_inference(inferred)
+        # The partitioners with which a line's own partition may agree, and the number of lines that do.
+        self._agreeing = Counter(dict.fromkeys(self._fitting if declared or self._seen else HASHES, 0))
 
-    def _list_misses(self, partitioner: Partitioner, places: Sequence[tuple[bytes, int]]) -> list[tuple[int, int]]:
-        """The hash and the actual partition of each key that isn't where this partitioner would put it."""
-        hashes = [(self._hash(key, partitioner), partition) for key, partition in places]
-        return [(hashed, partition) for hashed, partition in hashes if hashed % self._count != partition]
+    def learn(self, places: Iterable[tuple[bytes, int]]) -> None:
+        """Note keys for which the input specifies a partition. They decide between partitioners that fit the topic."""
+        if len(self._agreeing) > 1:
+            for key, partition in places:
+                self._agreeing.update(
+                    [one for one in self._agreeing if self._hash(key, one) % self._count == partition]
+                )
 
-    def _infer(self) -> tuple[Sequence[Partitioner], str]:
-        """Return the partitioners that explain where the sampled keys are, and a note for the user.
-
-        The note is empty if Java's default explains all keys. The list is empty if no known partitioner fits.
-        """
-        places = [(key, partition) for key, partitions in self._seen.items() for partition in partitions]
-        missed = {candidate: self._list_misses(candidate, places) for candidate in _HASHES}
-        fewest = min(map(len, missed.values()))
-        # A few misplaced keys are tolerated.
-        if fewest * _KEYS_FOR_A_STRAY <= len(places):
-            best = [candidate for candidate in _HASHES if len(missed[candidate]) == fewest]
-            if best[0] is Partitioner.MURMUR2 and not fewest:
-                return best, ""
-            share = f"{len(places) - fewest:,} of {format_count(len(places), 'key')}"
-            return best, f"Keys were placed by {best[0]}, which fits {share} in the topic. To be sure, set {_DECLARE}"
-        # Otherwise, the misplaced keys may have been written when the topic had fewer partitions.
-        for partitioner in _HASHES:
-            for previous in range(1, self._count):
-                if all(hashed % previous == partition for hashed, partition in missed[partitioner]):
-                    return [partitioner], (
-                        f"Keys were placed by {partitioner}. Some existing records were placed when the topic had "
-                        f"{format_count(previous, 'partition')}, so older records of a key may be in another partition"
-                    )
-        return [], (
-            "No known partitioner matches the topic's records, so each key was written to the partition that "
-            "already contains it"
-        )
+    def find_contradiction(self, key: bytes, partition: int) -> int | None:
+        """The partition that a key belongs to, if that isn't ``partition`` and the key has no known records there."""
+        seen = self._seen.get(key, set())
+        if self._count == 1 or partition in seen:
+            return None
+        if self._declared is Partitioner.CUSTOM or not self._agreeing:
+            return min(seen, default=None)
+        best = max(self._agreeing.values())
+        expected = [self._hash(key, one) % self._count for one, lines in self._agreeing.items() if lines == best]
+        return None if partition in expected else expected[0]
 
     def find(self, key: bytes) -> int | None:
         """Return the partition of a key, or None if it can't be determined.
@@ -140,3 +127,22 @@ class KeyPlacer:
                 f"{elsewhere}: use topic search --key to find them, and --partition to write to their partition"
             ] = None
         return partition
+
+
+def _describe_inference(sample: KeySample) -> str:
+    """A note on the partitioner that fits a sample. It is empty if Java's default explains all keys."""
+    if not sample.fitting:
+        return (
+            "No known partitioner matches the topic's records, so each key was written to the partition that "
+            "already contains it"
+        )
+    partitioner = sample.fitting[0]
+    if sample.previous is not None:
+        return (
+            f"Keys were placed by {partitioner}. Some existing records were placed when the topic had "
+            f"{format_count(sample.previous, 'partition')}, so older records of a key may be in another partition"
+        )
+    if partitioner is Partitioner.MURMUR2 and not sample.misses:
+        return ""
+    share = f"{len(sample.keys) - sample.misses:,} of {format_count(len(sample.keys), 'key')}"
+    return f"Keys were placed by {partitioner}, which fits {share} in the topic. To be sure, set {_DECLARE}"

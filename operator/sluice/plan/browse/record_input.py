@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.produce_risks import ProduceRisk
 from sluice.plan.browse import produce_input_mistakes as slips
 from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, decode_plainly
 from sluice.plan.browse.encoding import encode_by_schema
@@ -101,6 +102,7 @@ class InputFlags:
     headers: Headers = ()
     partition: int | None = None
     hex: bool = False
+    accept: tuple[ProduceRisk, ...] = ()
 
 
 class RecordParser:

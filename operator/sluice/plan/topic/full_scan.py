@@ -22,9 +22,10 @@ from sluice.api.topic_verification import (
     VerificationResult,
     WriterKind,
 )
+from sluice.plan.records.partitioner_inference import HASHES
 from sluice.plan.text import format_count, join_some
 from sluice.plan.topic.delivery import assess_writers, is_unfit
-from sluice.plan.topic.partitioners import HASHES, WriterTally, assess_keys, choose_baseline, explain_writers, name_fit
+from sluice.plan.topic.partitioners import WriterTally, assess_keys, choose_baseline, explain_writers, name_fit
 
 TRUSTED_FOR: Final = timedelta(hours=6)
 """Time for which a pass tells which versions are retained. Records expire, and old writers may come back."""

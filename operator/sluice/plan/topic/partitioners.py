@@ -9,9 +9,9 @@ from sluice.api.choices import Partitioner
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic_verification import WriterKind
+from sluice.plan.records.partitioner_inference import HASHES, PlacedKey
 from sluice.plan.text import format_count, is_or_are, join_some
 
-HASHES: Final = (Partitioner.MURMUR2, Partitioner.CRC32, Partitioner.FNV1A)
 MOST_EVIDENCE: Final = 64
 """Misplaced keys that are kept of a writer: those with the lowest hashes, which is a fair sample."""
 _BY_CHANCE: Final = 1e-5
@@ -40,20 +40,13 @@ CUSTOM_VERDICT: Final = DeliveryVerdict(
 )
 
 
-class MisplacedKey(NamedTuple):
-    """A key's number by each of `HASHES`, and the partition in which it was found."""
-
-    hashes: tuple[int, ...]
-    partition: int
-
-
 class PartitionerFit(NamedTuple):
     """A hash, and the number of partitions over which it spreads keys."""
 
     partitioner: Partitioner
     partitions: int
 
-    def list_unexplained(self, keys: Collection[MisplacedKey]) -> list[MisplacedKey]:
+    def list_unexplained(self, keys: Collection[PlacedKey]) -> list[PlacedKey]:
         """The keys that it would have put elsewhere."""
         which = HASHES.index(self.partitioner)
         return [key for key in keys if key.hashes[which] % self.partitions != key.partition]
@@ -75,7 +68,7 @@ class WriterTally:
     records: int = 0
     keyed: int = 0
     misplaced: int = 0
-    evidence: list[MisplacedKey] = field(default_factory=list)
+    evidence: list[PlacedKey] = field(default_factory=list)
     fits: Sequence[PartitionerFit | None] = ()
 
     def __str__(self) -> str:
@@ -110,7 +103,7 @@ def explain_writers(writers: Collection[WriterTally], baseline: Partitioner, par
             writer.fits = [None]  # None stands for keys that remain unexplained
 
 
-def _explain_keys(keys: Sequence[MisplacedKey], baseline: Partitioner, partitions: int) -> list[PartitionerFit | None]:
+def _explain_keys(keys: Sequence[PlacedKey], baseline: Partitioner, partitions: int) -> list[PartitionerFit | None]:
     """The partitioners that explain where these misplaced ``keys`` are, followed by None if some remain unexplained.
 
     Other hash functions are tried first, and then ``baseline`` with smaller numbers of partitions. Each round takes the

@@ -71,6 +71,7 @@ class WarningCode(StrEnum):
     DELETED_WHEN_CONSUMED = "DeletedWhenConsumed", Weight.LOSS
     TIMESTAMPS_REPLACED = "TimestampsReplaced", Weight.HARM
     KEYS_SPLIT = "KeysSplit", Weight.HARM
+    PARTITION_NUMBERS_KEPT = "PartitionNumbersKept", Weight.NOTE
     PRODUCER_MAY_BE_ACTIVE = "ProducerMayBeActive", Weight.HARM
     REPEATS_ALLOWED = "RepeatsAllowed", Weight.HARM
     TIMESTAMPS_REJECTED = "TimestampsRejected", Weight.FAILURE

@@ -42,13 +42,25 @@ def read_origin(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header
 
 def read_original_time(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> int | None:
     """The timestamp of the record that failed, if a header has it. The dead letter then has the time of the failure."""
+    oldest_first = headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers
+    return _find_time(format_, lambda *names: _first(data, oldest_first, names))
+
+
+def find_original_time(format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes | None]]) -> int | None:
+    """As `read_original_time`, from the names and values of a record's headers."""
+    oldest_first = headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers
+    present = [(name, value) for name, value in oldest_first if value is not None]
+    return _find_time(format_, lambda *names: next((value for name, value in present if name in names), None))
+
+
+def _find_time(format_: DeadLetterFormat, find: _Find) -> int | None:
     if format_ is DeadLetterFormat.SMALL_RYE:
-        return _digits(_first(data, headers[::-1], [b"delayed-retry-original-timestamp"]))
+        return _digits(find(b"delayed-retry-original-timestamp"))
     if format_ is not DeadLetterFormat.SPRING:
         return None
-    value = _first(data, headers, [b"kafka_dlt-original-timestamp", b"kafka_original-timestamp"])
-    if value is None and _first(data, headers, _SPRING_TOPICS) is None:
-        value = _first(data, headers, [b"x-original-timestamp"])
+    value = find(b"kafka_dlt-original-timestamp", b"kafka_original-timestamp")
+    if value is None and find(*_SPRING_TOPICS) is None:
+        value = find(b"x-original-timestamp")
     time = int.from_bytes(value, "big", signed=True) if value and len(value) == _LONG_BYTES else None
     return time if time is not None and -1 <= time < 10**_MOST_DIGITS else None
 

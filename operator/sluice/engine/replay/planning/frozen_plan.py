@@ -7,6 +7,7 @@ from datetime import datetime
 
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Ordering
+from sluice.api.replay_plan import ReplayPlan
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import explain_large_scan, find_archived_source, require_same_log
 from sluice.engine.replay.clusters import ReplayClusters
@@ -24,6 +25,7 @@ from sluice.engine.replay.planning.restored_topics import (
 )
 from sluice.engine.replay.planning.schema_ids import check_schema_ids
 from sluice.engine.replay.planning.schemas import schemas_of, shares_registry, warn_of_other_schema
+from sluice.engine.replay.planning.target_checks import TargetChecks
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
@@ -49,10 +51,11 @@ from sluice.plan.text import join_sentences
 from sluice.plan.topic.until_consumed import trim_delay_ms
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
+    find_warnings,
     read_warnings,
     with_warnings,
 )
-from sluice.plan.warnings.warning_codes import ReplayWarning, list_texts
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts
 from sluice.schema.schema import Schemas
 
 
@@ -60,12 +63,14 @@ from sluice.schema.schema import Schemas
 class PlanWithSchemas:
     """The result of planning (``planned``), with each source topic's schemas.
 
-    ``lasting`` are the texts of the plan's warnings that stay valid as long as its range does.
+    ``lasting`` are the texts of the plan's warnings that stay valid as long as its range does. ``observed``
+    is the input of the plan.
     """
 
     planned: PlanResult
     schemas: tuple[Schemas, ...]
     lasting: tuple[str, ...] = ()
+    observed: Sequence[PlanInput] = ()
 
 
 async def make_frozen_plan(
@@ -110,6 +115,14 @@ async def make_frozen_plan(
     planned = await check_schema_ids(context, kafkas, job, planned)
     if whole.plan is None or isinstance(planned, AlreadyCopied):
         return PlanWithSchemas(planned, schemas)
+    of_retention: list[ReplayWarning] = []
+    if planned.plan is not None and not whole_range:
+        checks = await TargetChecks.prepare(context, kafkas, job, observations, planned.plan)
+        of_retention = await checks.check_retention()
+        checked = add_warnings(await checks.place_keys(), of_retention)
+        checks.wait_for_topics(read_warnings(checked), has_problems=problems is not None)
+        problems = join_sentences(filter(None, [problems, *await checks.check_order()])) or None
+        planned = replace(planned, plan=checked)
     if problems is not None or planned.plan is None:
         refusal = join_sentences(filter(None, [problems, planned.refusal]))
         return PlanWithSchemas(PlanResult(None, refusal, refused_plan=planned.plan), schemas)
@@ -119,8 +132,8 @@ async def make_frozen_plan(
 
     # Warnings about the topics' present state may become outdated. The others last as long as the range does.
     present = await asyncio.to_thread(present_warnings, job.spec, whole.plan, observations, now)
-    lasting = [warning for warning in read_warnings(planned.plan) if warning not in present]
-    return PlanWithSchemas(planned, schemas, tuple(list_texts(lasting)))
+    lasting = [warning for warning in read_warnings(planned.plan) if warning not in (*present, *of_retention)]
+    return PlanWithSchemas(planned, schemas, tuple(list_texts(lasting)), observations)
 
 
 async def _observe_sources(
@@ -175,27 +188,32 @@ async def _observe_sources(
     return await run_concurrently(*map(observe, parts))
 
 
-async def refresh_entry_warnings(
-    context: Context, kafkas: ReplayClusters, ledger: Ledger, job: ReplayJob, entry: LedgerEntry
-) -> LedgerEntry:
-    """Update the warnings in the ledger entry of a replay that an earlier object had begun.
+async def recheck_begun(
+    context: Context, kafkas: ReplayClusters, ledger: Ledger, job: ReplayJob, entry: LedgerEntry, rest: ReplayPlan
+) -> tuple[LedgerEntry, str | None]:
+    """Check the ``rest`` of a plan that an earlier object had begun; return its entry, and the reason to refuse it.
 
-    A user may have removed their causes. Entries of releases that didn't store the lasting warnings stay unchanged.
+    The entry's warnings are updated, since a user may have removed their causes. Entries of releases that didn't store
+    the lasting warnings stay unchanged.
 
     Raises:
-        WaitingError: a topic doesn't exist (any more).
+        WaitingError: a topic doesn't exist (any more), or has unapplied changes.
     """
     if entry.lasting is None:
-        return entry
+        return entry, None
     now = context.clock()
     observations = await _observe_sources(context, kafkas, job, (), now, is_frozen=True)
+    checks = await TargetChecks.prepare(context, kafkas, job, observations, rest)
+    of_retention = await checks.check_retention()
+    if why := await checks.explain_late_refusal(of_retention):
+        return entry, f"the replay has copied a part of its range, but can't continue: {why}"
     lasting = [warning for warning in read_warnings(entry.plan) if warning.text in entry.lasting]
     present = await asyncio.to_thread(present_warnings, job.spec, entry.plan, observations, now)
-    plan = add_warnings(with_warnings(entry.plan, lasting), present)
+    plan = add_warnings(with_warnings(entry.plan, lasting), [*present, *of_retention])
     if set(plan.warnings) != set(entry.plan.warnings):
         entry = replace(entry, plan=plan)
         await ledger.write(entry)
-    return entry
+    return entry, None
 
 
 async def recheck_plan(
@@ -203,9 +221,9 @@ async def recheck_plan(
 ) -> tuple[LedgerEntry, str | None]:
     """Check a plan again just before it starts; return its entry, perhaps updated, and the reason to refuse it.
 
-    A plan is trusted for some minutes, unless the target was written to. Later the target may have live writers or be
-    compacted, and other schemas give another plan of the same range. The range changes only if an earlier spec of the
-    ReplayJob has copied some of it since; if it has copied all, the returned entry is a completed one.
+    A plan is trusted for some minutes, unless the target was written to. Later the target may have newer records, or
+    too short a retention, and other schemas give another plan of the same range. The range changes only if an earlier
+    spec of the ReplayJob has copied some of it since; if it has copied all, the returned entry is a completed one.
 
     Raises:
         WaitingError: a topic doesn't exist (any more).
@@ -225,6 +243,13 @@ async def recheck_plan(
     schemas = new_plan.schemas
     if planned.plan is None:
         return _refuse_entry(context, entry, planned)
+    checks = await TargetChecks.prepare(
+        context, kafkas, job, new_plan.observed, planned.plan if was_partly_copied else plan
+    )
+    # A plan that has this warning was accepted with it, or made by a release that didn't refuse it.
+    of_retention = [] if find_warnings(plan, WarningCode.SHORT_RETENTION) else await checks.check_retention()
+    if why := await checks.explain_late_refusal(of_retention):
+        return _refuse_entry(context, entry, PlanResult(None, why))
     if why := explain_new_schema_risks(job.spec, plan, planned.plan):
         return _refuse_entry(context, entry, PlanResult(None, why))
     if was_partly_copied:

@@ -227,10 +227,10 @@ async def _require_topics(admin: KafkaAdmin, names: Sequence[str], where: str | 
 async def _observe_targets(
     admin: KafkaAdmin, spec: ReplayJobSpec, topics: Mapping[str, TopicDescription], now: datetime, own: OwnSettings
 ) -> tuple[list[TargetTopic], list[ReplayWarning]]:
-    """Observe all targets. If the spec refuses active producers, also warn where some may have gone unnoticed."""
+    """Observe all targets. If a Redrive refuses active producers, also warn where some may have gone unnoticed."""
     observed = await asyncio.gather(*(_observe_target(admin, topics[name], now, own) for name in spec.targets))
     targets = [target for target, _ in observed]
-    if spec.ordering is not Ordering.REFUSE:
+    if spec.mode is not Mode.REDRIVE or spec.ordering is not Ordering.REFUSE:
         return targets, []
     return targets, [warning for _, warning in observed if warning]
 

@@ -106,7 +106,7 @@ def find_undated_producers(sample: WriterSample) -> dict[TopicPartition, Produce
 
 
 def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], seconds: float) -> ReplayWarning | None:
-    """A plan's warning about producers that may be writing unnoticed."""
+    """A Redrive's warning about producers that may be writing unnoticed."""
     if not found:
         return None
     place, producer = min(found.items(), key=lambda item: item[0])

@@ -1,15 +1,15 @@
 """Checks a replay against the ``delivery`` and ``partitioner`` fields of its Topics."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from sluice.api.choices import DeadLetterFormat, Partitioner
+from sluice.api.choices import Partitioner
 from sluice.api.replay_redrive import Destination
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.records.key_partitioning import KeyPlacement
-from sluice.plan.text import format_count, name_items
+from sluice.plan.text import name_items
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
@@ -69,42 +69,18 @@ def choose_partitioners(spec: ReplayJobSpec, declared: DeclaredDelivery) -> dict
     return {name: partitioner for name, partitioner in used.items() if partitioner is not Partitioner.MURMUR2}
 
 
-def list_delivery_warnings(
-    spec: ReplayJobSpec, declared: DeclaredDelivery, source: TopicDescription, target: TopicDescription
-) -> list[ReplayWarning]:
-    """Warnings about confirmed repeats, and about keys that won't be where the target's writers put them."""
-    warnings = [warn_of_allowed_repeats(name) for name in declared.at_most_once]
-    placement = declared.place_in_target(target)
-    if spec.mode is not Mode.COPY or _is_by_key(spec) or placement.partitions == 1:
-        return warnings
-    if spec.target.partitioning is TargetPartitioning.EXPLICIT:
-        splits_keys = placement.known is not None
-    else:
-        splits_keys = not declared.place_in_source(source).matches(placement)
-    if splits_keys:
-        warnings.append(warn_of_copied_partition_numbers(source.name, target.name, placement))
-    return warnings
+def list_delivery_warnings(declared: DeclaredDelivery) -> list[ReplayWarning]:
+    """Warnings about confirmed repeats."""
+    return [warn_of_allowed_repeats(name) for name in declared.at_most_once]
 
 
-def warn_of_redriven_keys(spec: ReplayJobSpec, declared: DeclaredDelivery, route: Destination) -> ReplayWarning | None:
-    """A warning if a Redrive may put keys elsewhere than the target's writers do, or can't place them; else None.
-
-    ``route`` leads from the dead letters' origin to their target topic. ``placement.known`` is the partitioner that the
-    target's Topic declares. There is no warning if that is one that Sluice implements.
-    """
-    placement = KeyPlacement(route.partitions, declared.partitioners.get(route.target))
-    if placement.partitions == 1 or placement.known not in (None, Partitioner.CUSTOM):
-        return None
-    if route.by_key and not placement.can_place_keys:
-        return warn_of_custom_partitioner(route.origin, route.target)
-    if route.by_key:
-        return warn_of_assumed_partitioner(route.origin, route.target, placement)
-    # Sluice's own dead letters come from a copy's source, which may be a topic of the same name in another cluster.
-    if route.target != route.origin or spec.redrive.format is DeadLetterFormat.SLUICE:
-        return warn_of_kept_partition_numbers(route.origin, route.target, placement, has_grown=False)
-    if route.target in declared.grown:
-        return warn_of_kept_partition_numbers(route.origin, route.target, placement, has_grown=True)
-    return None
+def warn_of_redriven_keys(declared: DeclaredDelivery, routes: Iterable[Destination]) -> list[ReplayWarning]:
+    """Warnings about the ``routes`` of a Redrive on which a custom partitioner would have to place keys."""
+    return [
+        warn_of_custom_partitioner(route.origin, route.target)
+        for route in routes
+        if route.by_key and not KeyPlacement(route.partitions, declared.partitioners.get(route.target)).can_place_keys
+    ]
 
 
 @warning_sentence(WarningCode.REPEATS_ALLOWED)
@@ -116,17 +92,6 @@ def warn_of_allowed_repeats(topic: str) -> str:
     )
 
 
-@warning_sentence(WarningCode.KEYS_SPLIT)
-def warn_of_copied_partition_numbers(source: str, target: str, placement: KeyPlacement) -> str:
-    """A Copy keeps partition numbers, although the target's producers place keys differently."""
-    has = f"partitioner: {placement.known}" if placement.known else format_count(placement.partitions, "partition")
-    remedy = ". To avoid that, set spec.target.partitioning to ByKey" if placement.can_place_keys else ""
-    return (
-        f"topic {target} has {has}, but this replay chooses each record's partition from its partition "
-        f"number in {source}, so records with the same key can end up in two partitions{remedy}"
-    )
-
-
 @warning_sentence(WarningCode.KEYS_UNROUTABLE)
 def warn_of_custom_partitioner(origin: str, target: str) -> str:
     """A Redrive can't place keys in its target."""
@@ -135,35 +100,6 @@ def warn_of_custom_partitioner(origin: str, target: str) -> str:
         f"Sluice can't choose a partition for the dead letters of {origin} that have a key (they count as "
         "unroutable). Choose a target with the same partitioner and number of partitions as the origin"
     )
-
-
-@warning_sentence(WarningCode.KEYS_SPLIT)
-def warn_of_assumed_partitioner(origin: str, target: str, placement: KeyPlacement) -> str:
-    """A Redrive places keys without knowing how the target's producers do."""
-    return (
-        f"topic {target} doesn't specify a partitioner, so the dead letters of {origin} are distributed by key over "
-        f"its {placement.partitions} partitions with {placement.partitioner}, the Java client's default. If the "
-        "topic's producers use another partitioner, records with the same key can end up in two partitions"
-        f"{_advise_partitioner(placement)}"
-    )
-
-
-@warning_sentence(WarningCode.KEYS_SPLIT)
-def warn_of_kept_partition_numbers(origin: str, target: str, placement: KeyPlacement, *, has_grown: bool) -> str:
-    """A Redrive keeps partition numbers, which may not be those of the keys in the target."""
-    doubt = f"If the producers of topic {target} assign keys to partitions differently"
-    if has_grown:
-        doubt = f"Partitions were added to topic {target}. If they were added after a record became a dead letter"
-    return (
-        f"the dead letters of {origin} keep their partition numbers. {doubt}, records with the same key can end up in "
-        f"two partitions{_advise_partitioner(placement)}"
-    )
-
-
-def _advise_partitioner(placement: KeyPlacement) -> str:
-    if placement.known:
-        return ""
-    return ". To avoid that, set spec.partitioner in its Topic object, and create another ReplayJob"
 
 
 def _is_by_key(spec: ReplayJobSpec) -> bool:

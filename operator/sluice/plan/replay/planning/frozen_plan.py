@@ -150,8 +150,8 @@ class _FrozenTopic:
             *target_warnings.age_warnings(view, self.ranges, now),
             *target_warnings.key_warnings(self.spec, view),
             *target_warnings.config_warnings(self.spec, view),
-            *redrive.routing_warnings(self.spec, list(self.ranges), view.target, view.declared.partitioners),
-            *delivery.list_delivery_warnings(self.spec, view.declared, view.source, view.target),
+            *redrive.routing_warnings(self.spec, list(self.ranges), view.target),
+            *delivery.list_delivery_warnings(view.declared),
             *selection.warn_of_no_schema(self.spec, view.target.name, view.schemas),
             *selection.warn_of_versions(self.spec, view.target.name, view.schemas),
             *schema_conversion.warn_of_conversion(self.spec, view),
@@ -179,9 +179,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     first = observed[0]
     routes = redrive.destinations(spec, first)
     warnings = _list_plan_warnings(spec, frozen, partitions, now)
-    for route in routes or ():
-        if warning := delivery.warn_of_redriven_keys(spec, first.declared, route):
-            warnings.append(warning)
+    warnings += delivery.warn_of_redriven_keys(first.declared, routes or ())
 
     plan = ReplayPlan(
         hash="",
@@ -559,6 +557,6 @@ def present_warnings(
             warnings += target_warnings.age_warnings(view, ranges, now)
             warnings += [warning.about_topic(name) for warning in target_warnings.future_warnings(view, ranges)]
             warnings += target_warnings.config_warnings(part, view)
-            warnings += redrive.routing_warnings(part, list(ranges), view.target, plan.partitioners or {})
+            warnings += redrive.routing_warnings(part, list(ranges), view.target)
             warnings += view.notes
     return sort_by_weight([*warnings, *deduplication_memory_limit.key_memory_warnings(keys_by_worker)])

@@ -164,12 +164,10 @@ def explain_refused_routing(
     return replay_target.explain_refused_target(spec.target, wanted, source, target, archived=spec.archive is not None)
 
 
-def routing_warnings(
-    spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription, partitioners: Mapping[str, str]
-) -> list[ReplayWarning]:
+def routing_warnings(spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription) -> list[ReplayWarning]:
     """Warnings about the routing of records to the target."""
     if spec.mode is not Mode.REDRIVE:
-        return replay_target.partitioning_warnings(spec.target, wanted, target, partitioners.get(target.name))
+        return replay_target.partitioning_warnings(spec.target, wanted, target)
     return warn_of_other_targets(spec)
 
 

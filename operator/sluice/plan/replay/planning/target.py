@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference
-from sluice.api.choices import Partitioner
 from sluice.api.replay_spec import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
@@ -14,6 +13,7 @@ from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warni
 
 _MOST_WRITERS: Final = 2
 """The producers that a refusal lists. One producer appears once for each partition that it writes to."""
+_WAIT: Final = f"try again when its producers have been stopped for {LIVE_WITHIN.seconds // 60} minutes"
 
 
 def is_cross_cluster(spec: ReplayJobSpec) -> bool:
@@ -156,12 +156,10 @@ def _explain_missing_target_partition(
     )
 
 
-def partitioning_warnings(
-    target: Target, wanted: Sequence[int], found: TopicDescription, partitioner: str | None
-) -> list[ReplayWarning]:
+def partitioning_warnings(target: Target, wanted: Sequence[int], found: TopicDescription) -> list[ReplayWarning]:
     """Warnings that distributing by key, or merging partitions, changes the order or place of records."""
     if target.partitioning is TargetPartitioning.BY_KEY:
-        return [warn_of_distribution_by_key(found.name, len(found.partitions), partitioner)]
+        return [warn_of_distribution_by_key(found.name, len(found.partitions))]
     where = map_partitions(target, wanted)
     if len(set(where.values())) < len(where):
         return [warn_of_merged_partitions(found.name)]
@@ -169,15 +167,12 @@ def partitioning_warnings(
 
 
 @warning_sentence(WarningCode.DISTRIBUTED_BY_KEY)
-def warn_of_distribution_by_key(topic: str, partitions: int, partitioner: str | None) -> str:
+def warn_of_distribution_by_key(topic: str, partitions: int) -> str:
     """Records don't keep their partition numbers."""
-    is_default = partitioner in (None, Partitioner.MURMUR2)
-    by = "Kafka's default partitioner" if is_default else f"the Topic's partitioner {partitioner}"
     return (
-        f"records are distributed by key over the {format_count(partitions, 'partition')} that "
-        f"topic {topic} currently has, using {by}. Records with the same key stay in order if they come "
-        "from the same source partition. A producer that uses another partitioner may write the same key to a "
-        "different partition (spec.target.partitioning)"
+        f"records are distributed by key over the {format_count(partitions, 'partition')} that topic {topic} currently "
+        "has. Records with the same key stay in order if they come from the same source partition "
+        "(spec.target.partitioning)"
     )
 
 
@@ -194,7 +189,10 @@ def warn_of_merged_partitions(topic: str) -> str:
 def explain_reordering(
     spec: ReplayJobSpec, target: str, config: Mapping[str, str], writers: Sequence[str]
 ) -> str | None:
-    """The reason to refuse a replay that would put old values after newer ones in ``target``, or None."""
+    """The reason to refuse a replay that would put old values after newer ones in ``target``, or None.
+
+    The records in a Copy's target are judged later, by `sluice.plan.replay.planning.target_order`.
+    """
     if spec.ordering is Ordering.ACCEPT_REORDERING:
         return None
     if spec.ordering is Ordering.SKIP_SUPERSEDED:
@@ -205,15 +203,24 @@ def explain_reordering(
             "CreateTime, or set spec.ordering to AcceptReordering. The topic's records look newer than the copied "
             "ones, so SkipSuperseded can't compare them"
         )
-    remedy = "if its consumers can handle reordered values, set spec.ordering to AcceptReordering"
-    if spec.mode is not Mode.REDRIVE:
-        remedy += ", or to SkipSuperseded to skip those old values"
-    if "compact" in config.get("cleanup.policy", ""):
-        return f"topic {target} is compacted: {remedy}. Old values would come after newer ones and replace them"
+    if spec.mode is Mode.REDRIVE and "compact" in config.get("cleanup.policy", ""):
+        return explain_compacted(spec, target)
     if writers:
         return (
-            f"topic {target} is being written to: try again when its producers have been stopped for "
-            f"{LIVE_WITHIN.seconds // 60} minutes, or, {remedy}. Old values would come after newer ones "
-            f"({join_some(writers, _MOST_WRITERS)})"
+            f"topic {target} is being written to: {_WAIT if spec.mode is Mode.REDRIVE else 'copy to another topic'}, "
+            f"or, {advise_ordering(spec)}. Old values would come after newer ones ({join_some(writers, _MOST_WRITERS)})"
         )
     return None
+
+
+def explain_compacted(spec: ReplayJobSpec, target: str) -> str:
+    """The reason to refuse a replay into a compacted topic that may have newer values."""
+    return (
+        f"topic {target} is compacted: {advise_ordering(spec)}. Old values would come after newer ones and replace them"
+    )
+
+
+def advise_ordering(spec: ReplayJobSpec) -> str:
+    """The values of ``spec.ordering`` with which a refused replay can run."""
+    advice = "if its consumers can handle reordered values, set spec.ordering to AcceptReordering"
+    return advice if spec.mode is Mode.REDRIVE else f"{advice}, or to SkipSuperseded to skip those old values"

@@ -1,48 +1,39 @@
 """Warnings of a plan about the settings of its target, by which copied records are deleted, altered or rejected."""
 
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.replay_selection import Provenance
 from sluice.api.replay_spec import ReplayJobSpec
+from sluice.plan.records.record_expiry import format_age
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES, PlanInput, timestamp_limit
 from sluice.plan.replay.planning.selection import count_provenance_bytes, selects_only_keyed
 from sluice.plan.text import name_items
-from sluice.plan.times import describe_duration, format_day, format_time, round_to_ms
+from sluice.plan.times import describe_duration, round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
-_A_DAY_MS: Final = 86_400_000
 _USUAL_BATCH_LIMIT: Final = 1_000_000
 """About the default of brokers and producers. Records are rarely near a limit unless somebody has lowered it."""
 
 
 def age_warnings(observed: PlanInput, ranges: Mapping[int, tuple[int, int]], now: datetime) -> list[ReplayWarning]:
-    """Warnings about records that are too old for the target."""
+    """Warnings about records that are too old for the target, apart from those of `target_retention`."""
     filled = [observed.partitions[number] for number, (start, end) in ranges.items() if start < end]
     oldest = min((p.oldest_ms for p in filled if p.oldest_ms is not None and p.oldest_ms >= 0), default=None)
     if oldest is None:
         return []
     age = round_to_ms(now) - oldest
-    dated = _format_date(oldest, age)
+    dated = format_age(oldest, round_to_ms(now))
     topic = observed.target.name
     config = observed.target_config
     warnings = []
-    retention = int(config.get("retention.ms", -1))
-    if 0 <= retention < age and "delete" in config.get("cleanup.policy", "delete"):
-        warnings.append(warn_of_short_retention(topic, dated, retention))
-    elif observed.target_keep_ms is not None and observed.target_keep_ms < age:
+    if observed.target_keep_ms is not None and observed.target_keep_ms < age:
         warnings.append(warn_of_deletion_when_consumed(topic, dated, observed.target_keep_ms))
     setting, limit = timestamp_limit(config, "before")
     if age > limit:
         warnings.append(warn_of_old_timestamps(topic, dated, setting))
     return warnings
-
-
-def _format_date(time_ms: int, age_ms: int) -> str:
-    if 0 <= age_ms <= _A_DAY_MS:  # the day alone doesn't tell why an hour's retention is too short
-        return format_time(datetime.fromtimestamp(time_ms / 1000, UTC))
-    return format_day(time_ms)
 
 
 def future_warnings(observed: PlanInput, ranges: Mapping[int, tuple[int, int]]) -> list[ReplayWarning]:
@@ -78,16 +69,6 @@ def config_warnings(spec: ReplayJobSpec, observed: PlanInput) -> list[ReplayWarn
     if spec.provenance is Provenance.HEADERS and limit < _USUAL_BATCH_LIMIT:
         warnings.append(warn_of_header_size(topic, limit, count_provenance_bytes(spec)))
     return warnings
-
-
-@warning_sentence(WarningCode.SHORT_RETENTION)
-def warn_of_short_retention(topic: str, dated: str, retention_ms: int) -> str:
-    """Kafka deletes the copies soon."""
-    return (
-        f"the oldest records are dated {dated}, but topic {topic} keeps records for "
-        f"{describe_duration(timedelta(milliseconds=retention_ms))}, so it deletes them at its next retention check. "
-        "To keep them, increase the topic's retention"
-    )
 
 
 @warning_sentence(WarningCode.DELETED_WHEN_CONSUMED)

@@ -1,0 +1,267 @@
+"""Checks what a plan has yet to copy against its targets: their retention, newer values, and the places of keys.
+
+These checks follow all subtractions from the range, and they read the records that are really copied.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from sluice.api.body import Body
+from sluice.api.objects import ReplayJob, cluster_key
+from sluice.api.reasons import Reason
+from sluice.api.replay import Mode, ReplayJobSpec
+from sluice.api.replay_plan import ReplayPlan
+from sluice.concurrent_tasks import run_concurrently
+from sluice.engine.replay.archive import open_source_log
+from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.planning import target_order
+from sluice.engine.replay.planning.range_samples import RangeSampler, read_logs, sample_latest_keys
+from sluice.engine.replay.target_settings import find_compacted
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.holds import all_overrides, own_settings_in
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.topic_policies import find_topic_objects
+from sluice.kafka.errors import name_cluster_in_errors
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.records.partitioner_inference import KeySample
+from sluice.plan.records.record_expiry import RecordExpiry
+from sluice.plan.replay.planning import pending_topics, target_retention
+from sluice.plan.replay.planning.key_placement import SampledKeys, needs_range_keys, place_keys
+from sluice.plan.replay.planning.plan_input import PlanInput
+from sluice.plan.replay.planning.redrive import follows_pointers
+from sluice.plan.replay.planning.refusal import explain_refusal, list_unaccepted
+from sluice.plan.replay.planning.target import destination_cluster, explain_reordering
+from sluice.plan.replay.planning.target_order import describe_awaited
+from sluice.plan.settings.temporary_topic_overrides import OwnSettings
+from sluice.plan.times import round_to_ms
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
+
+_TOPIC_RETRY_SECONDS: Final = 2.0
+_REPLAY_RETRY_SECONDS: Final = 5.0
+_SOLVED_BY_TOPICS: Final = (WarningCode.SHORT_RETENTION, WarningCode.KEYS_SPLIT)
+
+
+@dataclass(frozen=True)
+class _WrittenTopic:
+    """A topic that a replay writes to, its Topic object if it has one, and its own settings in Kafka."""
+
+    topic: TopicDescription
+    body: Body | None
+    config: Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class _SourceCheck:
+    """One source topic: its part of the spec, its observation, and the timestamp of each partition's first copy."""
+
+    spec: ReplayJobSpec
+    found: PlanInput
+    sampler: RangeSampler
+    oldest: Mapping[int, int]
+
+    @property
+    def written(self) -> list[TopicDescription]:
+        """The topics that its records may go to."""
+        return _list_written(self.found)
+
+
+class TargetChecks:
+    """The checks of one plan, whose partitions start where the replay is going to start or continue."""
+
+    def __init__(
+        self,
+        context: Context,
+        kafkas: ReplayClusters,
+        job: ReplayJob,
+        plan: ReplayPlan,
+        sources: Sequence[_SourceCheck],
+        written: Mapping[str, _WrittenTopic],
+    ) -> None:
+        self._context, self._admin, self._source_label = context, kafkas.target, kafkas.source_label
+        self._job, self._plan, self._sources, self._written = job, plan, sources, written
+
+    @classmethod
+    async def prepare(
+        cls, context: Context, kafkas: ReplayClusters, job: ReplayJob, observed: Sequence[PlanInput], plan: ReplayPlan
+    ) -> TargetChecks:
+        """Read the written topics' present settings, and the first records of the plan."""
+        topics = {topic.name: topic for found in observed for topic in _list_written(found)}
+        cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
+        # The objects are read before Kafka, so that the settings are no older than a status that reports them.
+        bodies = dict(find_topic_objects(context, cluster, topics))
+        configs = await kafkas.target.describe_topic_configs(dict.fromkeys(topics, target_retention.RETENTION_CONFIGS))
+        own = _own_in_target(context, job)
+        written = {}
+        for name, topic in topics.items():
+            config = {key: one.value for key, one in own(topic, configs.get(name, {})).items() if one.value is not None}
+            written[name] = _WrittenTopic(topic, bodies.get(name), config)
+
+        async def prepare_source(part: ReplayJobSpec, found: PlanInput) -> _SourceCheck:
+            parts = [one for one in plan.partitions if one.topic in (None, found.source.name)]
+            sampler = RangeSampler(log.read_at, part, found, plan, parts)
+            return _SourceCheck(part, found, sampler, await sampler.read_oldest())
+
+        with name_cluster_in_errors(kafkas.source_label):
+            log = await open_source_log(context, kafkas, job, plan)
+            sources = await run_concurrently(*map(prepare_source, job.spec.parts, observed, strict=True))
+        return cls(context, kafkas, job, plan, sources, written)
+
+    # Keys
+
+    async def place_keys(self) -> ReplayPlan:
+        """The plan with the partitioners that the topics' keys show, and with warnings about split keys."""
+        samples = await run_concurrently(*map(self._sample_keys, self._sources))
+        return place_keys(self._job.spec, self._plan, [source.found for source in self._sources], samples)
+
+    async def _sample_keys(self, source: _SourceCheck) -> SampledKeys:
+        found, declared = source.found, source.found.declared
+        no_keys = KeySample(len(found.source.partitions))
+        if not source.oldest:
+            return SampledKeys(no_keys)
+        topics = {name: topic for name, topic in found.origins.items() if name not in declared.of_sources}
+        targets = (view.target for view in found.split_by_target())
+        topics |= {topic.name: topic for topic in targets if topic.name not in declared.partitioners}
+        beside = len(topics) * len(self._sources)
+        samples = await run_concurrently(*(sample_latest_keys(self._admin, one, beside) for one in topics.values()))
+        by_topic = dict(zip(topics, samples, strict=True))
+        if follows_pointers(source.spec):  # the keys are those of the originals
+            return SampledKeys(None, by_topic)
+        if not needs_range_keys(source.spec, found, by_topic):
+            return SampledKeys(no_keys, by_topic)
+        with name_cluster_in_errors(self._source_label):
+            return SampledKeys(await source.sampler.read_keys(), by_topic)
+
+    # Retention
+
+    async def check_retention(self) -> list[ReplayWarning]:
+        """Warnings about copies that Kafka would delete at its next retention check."""
+        by_source = await run_concurrently(*map(self._check_retention_of, self._sources))
+        return [warning for warnings in by_source for warning in warnings]
+
+    async def _check_retention_of(self, source: _SourceCheck) -> list[ReplayWarning]:
+        warnings = []
+        for topic in source.written:
+            expiry = RecordExpiry.of(self._written[topic.name].config, round_to_ms(self._context.clock()))
+            if expiry is not None:
+                warnings += await self._check_age(source, topic, expiry)
+        target = source.found.target
+        limit = target_retention.find_size_limit(source.spec, self._written[target.name].config)
+        if limit is not None:
+            with name_cluster_in_errors(self._source_label):
+                sizes = await source.sampler.estimate_sizes()
+            warnings += target_retention.warn_of_overflow(source.spec, target, limit, sizes)
+        return warnings
+
+    async def _check_age(
+        self, source: _SourceCheck, topic: TopicDescription, expiry: RecordExpiry
+    ) -> list[ReplayWarning]:
+        found = source.found
+        cluster = cluster_key(self._job.spec.cluster_ref, self._job.namespace)
+        is_held = all_overrides(self._context.index).holds.find(cluster, found.source.name, found.source.id)
+        source_config = None if is_held else found.source_config
+        expiring = target_retention.list_expiring(source.spec, source_config, expiry, source.oldest)
+        arriving = target_retention.spread_oldest(source.spec, topic, expiring)
+        places = [TopicPartition(topic.name, number) for number in arriving]
+        newer = await self._admin.offsets_for_times(dict.fromkeys(places, expiry.kept_from_ms))
+        protected = {place.partition for place, first in newer.items() if first.offset is not None}
+        return target_retention.warn_of_expiring(topic.name, expiry, arriving, protected)
+
+    # Order
+
+    async def check_order(self) -> list[str]:
+        """The reasons to refuse a Copy that would put old values after newer ones."""
+        if not target_order.protects_order(self._job.spec):
+            return []
+        targets = [source.found.target for source in self._sources]
+        logs = await run_concurrently(*(read_logs(self._admin, target) for target in targets))
+        compacted = [target.id for target in targets if self._is_compacted(target)]
+        filled = [target.id for target, filled_logs in zip(targets, logs, strict=True) if filled_logs]
+        order = await target_order.compare_with_replays(
+            self._context, self._admin, self._job, self._plan, compacted, filled
+        )
+        if order.refusal is not None:
+            return [order.refusal]
+        reasons = []
+        for source, own_logs in zip(self._sources, logs, strict=True):
+            # A target with an active producer is refused for that reason.
+            if not source.found.target_writers:
+                reasons.append(await self._explain_target_records(source, own_logs, order.earlier))
+        return [reason for reason in reasons if reason]
+
+    async def _explain_target_records(
+        self, source: _SourceCheck, logs: Mapping[TopicPartition, range], earlier: set[str]
+    ) -> str | None:
+        target = source.found.target
+        by_number = target_retention.spread_oldest(source.spec, target, source.oldest)
+        arriving = {place: by_number[place.partition] for place in logs if place.partition in by_number}
+        receiving = {place: logs[place] for place in arriving}
+        if not receiving:
+            return None
+        if self._is_compacted(target):
+            return await target_order.explain_replaced_values(self._admin, source.spec, receiving, earlier)
+        return await target_order.explain_newer_records(self._admin, source.spec, receiving, arriving)
+
+    def _is_compacted(self, topic: TopicDescription) -> bool:
+        return "compact" in self._written[topic.name].config.get("cleanup.policy", "")
+
+    async def explain_late_refusal(self, of_retention: Sequence[ReplayWarning]) -> str | None:
+        """The reason to refuse a frozen plan for these warnings, or for its order. Raises as `wait_for_topics`."""
+        if list_unaccepted(self._job.spec, of_retention):
+            self.wait_for_topics(of_retention, has_problems=False)
+        of_writers = (
+            explain_reordering(source.spec, source.found.target.name, {}, source.found.target_writers)
+            for source in self._sources
+            if target_order.protects_order(source.spec)
+        )
+        return explain_refusal(self._job.spec, [*filter(None, of_writers), *await self.check_order()], of_retention)
+
+    # Topic objects
+
+    def wait_for_topics(self, warnings: Sequence[ReplayWarning], *, has_problems: bool) -> None:
+        """Raise `WaitingError` while a change of a Topic is on its way, and may change the plan or its refusal."""
+        job = self._job
+        has_risk = any(warning.code in _SOLVED_BY_TOPICS for warning in list_unaccepted(job.spec, warnings))
+        is_refused = has_risk or (has_problems and job.spec.mode is Mode.COPY and self._lacks_partitions())
+        for one in self._written.values():
+            if one.body is None:
+                continue
+            if why := pending_topics.explain_wait(job, one.body, one.topic, one.config, is_refused=is_refused):
+                raise WaitingError(Reason.PROGRESSING, why, _TOPIC_RETRY_SECONDS)
+        if is_refused and pending_topics.may_precede_topic(job, self._context.clock()):
+            why = "the replay is waiting a few seconds for changes of Topics that may have been applied with it"
+            raise WaitingError(Reason.PROGRESSING, why, _TOPIC_RETRY_SECONDS)
+
+    def _lacks_partitions(self) -> bool:
+        return any(
+            len(topic.partitions) < len(source.found.source.partitions)
+            for source in self._sources
+            for topic in source.written
+        )
+
+
+async def check_turn(context: Context, kafkas: ReplayClusters, job: ReplayJob, plan: ReplayPlan) -> str | None:
+    """The reason that a Copy can't start because another replay has started since it was planned, or None.
+
+    Raises:
+        WaitingError: another replay has yet to copy earlier records.
+    """
+    if not target_order.protects_order(job.spec):
+        return None
+    admin = kafkas.target
+    topics = await admin.describe_topics(list(job.spec.targets))
+    names = await find_compacted(admin, list(topics), _own_in_target(context, job))
+    compacted = [topics[name].id for name in names]
+    filled = [topic.id for topic in topics.values() if await read_logs(admin, topic)]
+    order = await target_order.compare_with_replays(context, admin, job, plan, compacted, filled)
+    if order.refusal is None and order.awaited is not None:
+        raise WaitingError(Reason.PROGRESSING, describe_awaited(order.awaited), _REPLAY_RETRY_SECONDS)
+    return order.refusal
+
+
+def _own_in_target(context: Context, job: ReplayJob) -> OwnSettings:
+    return own_settings_in(context.index, cluster_key(destination_cluster(job.spec), job.namespace))
+
+
+def _list_written(found: PlanInput) -> list[TopicDescription]:
+    return [*(view.target for view in found.split_by_target()), *filter(None, [found.dead_letters])]

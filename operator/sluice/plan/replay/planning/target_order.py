@@ -1,0 +1,122 @@
+"""The rule of ``ordering: Refuse`` for what a Copy's target already contains, and for other replays to that target.
+
+The ledger shows in which order replays copy the records of one source. The target's batches show what others wrote.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import ReplayJobSpec
+from sluice.plan.replay.planning.earlier_replays import (
+    CopiedRange,
+    EarlierReplay,
+    ReplayHashes,
+    index_ranges,
+    may_reorder,
+    pair_ranges,
+    target_ids,
+)
+from sluice.plan.replay.planning.target import advise_ordering
+from sluice.plan.times import format_ms
+
+
+@dataclass
+class ReplayOrder:
+    """Compares the ranges that a Copy has yet to copy (``wanted``) with other replays, one at a time.
+
+    Attributes:
+        compacted, filled: the ids of the targets that are compacted, and of those that have records.
+        earlier: the ledger keys of the replays that only copy earlier records of the same source.
+        awaited: a replay that has yet to copy earlier records.
+    """
+
+    spec: ReplayJobSpec
+    own: ReplayHashes
+    wanted: list[CopiedRange]
+    compacted: frozenset[str]
+    filled: frozenset[str]
+    earlier: set[str] = field(default_factory=set, init=False)
+    awaited: str | None = field(default=None, init=False)
+    refusal: str | None = field(default=None, init=False)
+
+    def __post_init__(self) -> None:
+        self._wanted = index_ranges(self.wanted)
+
+    def add(self, other: EarlierReplay, other_spec: ReplayJobSpec | None, is_own: bool) -> None:
+        """Compare with another replay, which ``is_own`` if it is an earlier spec of the same ReplayJob.
+
+        ``other_spec`` is known while that replay's object exists.
+        """
+        left = () if is_own else other.left  # this replay takes over what an earlier spec has left
+        done = [] if other.wrote_nothing else [span for span in other.done if span.targets & self.filled]
+        has_compacted = bool(target_ids(other.plan) & self.compacted)
+        if has_compacted and self._precedes([*done, *left], other.plan):
+            self.earlier.add(other.key)
+        elif has_compacted and other.begun and left:
+            self.refusal = _explain_replay(
+                self.spec, other.name, "is copying other records to the same compacted topic"
+            )
+        # Different filters are taken to select different keys, as when one customer is sent after another.
+        if is_own or (not has_compacted and self._has_other_filter(other, other_spec)):
+            return
+        is_later = self._is_later([*done, *left] if other.begun else (), other.plan)
+        if is_later or (self.spec.skip_present and self._has_gaps_before(done)):
+            self.refusal = _explain_replay(self.spec, other.name, "copies or has copied later records of the source")
+        elif any(_follows(span, theirs, None) for span, theirs in pair_ranges(self._wanted, left)):
+            # If each of two plans has later records than the other in some partition, neither waits.
+            self.awaited = self.awaited if self._is_later(left, other.plan) else other.name
+
+    def _is_later(self, spans: Iterable[CopiedRange], plan: ReplayPlan) -> bool:
+        return any(_follows(theirs, span, plan) for span, theirs in pair_ranges(self._wanted, spans))
+
+    def _has_gaps_before(self, done: list[CopiedRange]) -> bool:
+        """Whether the plan starts before ``done``, whose records it doesn't write again."""
+        by_partition = index_ranges(done)
+        return any(may_reorder(span, by_partition) for span in self.wanted)
+
+    def _precedes(self, spans: list[CopiedRange], plan: ReplayPlan) -> bool:
+        sources = {span.source for span in self.wanted}
+        is_repeated = any(span.overlaps(theirs) for span, theirs in pair_ranges(self._wanted, spans))
+        return all(span.source in sources for span in spans) and not is_repeated and not self._is_later(spans, plan)
+
+    def _has_other_filter(self, other: EarlierReplay, other_spec: ReplayJobSpec | None) -> bool:
+        has_filter = other_spec.select is not None if other_spec else other.counts.filtered > 0
+        is_alike = other.likeness is not None and other.likeness.records == self.own.records
+        return self.spec.select is not None and has_filter and not is_alike
+
+
+def _follows(span: CopiedRange, other: CopiedRange, plan: ReplayPlan | None) -> bool:
+    """Whether ``span`` may have records after the last one of ``other``. It has none from after its ``plan``.
+
+    Ranges by time are in the order of their times, although each may be read to the end of its partition.
+    """
+    if span.end <= other.start or (span.until and other.since and span.until <= other.since):
+        return False
+    until = span.until or (plan.planned_at if plan else None)
+    if other.until is None:
+        return span.end > other.end
+    return until is None or until > other.until
+
+
+def _explain_replay(spec: ReplayJobSpec, other: str, deed: str) -> str:
+    return (
+        f"ReplayJob {other} {deed}, so old values would come after newer ones in the target: copy to another topic, "
+        f"or, {advise_ordering(spec)}"
+    )
+
+
+def explain_newer_record(spec: ReplayJobSpec, topic: str, partition: int, newer_ms: int) -> str:
+    """The reason to refuse a Copy to a partition in which a producer has written a newer record than the copies."""
+    return (
+        f"topic {topic} has newer records than this replay, such as one from {format_ms(newer_ms)} in partition "
+        f"{partition}, so old values would come after newer ones: copy to another topic, or, {advise_ordering(spec)}"
+    )
+
+
+def describe_awaited(other: str) -> str:
+    """The reason that a Copy waits for another."""
+    return (
+        f"ReplayJob {other} has yet to copy earlier records to the same target, so this replay waits until that one "
+        "finishes or is deleted. To start immediately, create this ReplayJob with spec.ordering: AcceptReordering"
+    )

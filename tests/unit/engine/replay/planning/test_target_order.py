@@ -1,0 +1,162 @@
+"""With ``ordering: Refuse``, a Copy never puts old values after newer ones."""
+
+import asyncio
+from datetime import timedelta
+
+import pytest
+
+from harness.simulated_engine.world import NOW
+from harness.simulation.kafka import NewRecord
+from sluice.engine.replay.identity import run_name_of
+from sluice.plan.times import format_time
+from tests.unit.engine.replay.planning.failed_replays import SAID, delete, leave_failed_replay
+from tests.unit.engine.replay.replays import JOB, JobHandle, put_topic, write_records
+
+HOURS = {"early": (9, 6), "late": (6, 3)}
+
+
+def hours_ago(hours):
+    return NOW - timedelta(hours=hours)
+
+
+def add_table(world, **config):
+    """Topic ``table`` has an early and a late part of ten records each, and ``copy`` is empty."""
+    world.kafka.create_topic("table", 1)
+    world.kafka.create_topic("copy", 1, config)
+    for hours in (8, 5):
+        write_records(world, 10, hours_ago(hours), "table", [0])
+
+
+def apply_part(world, part, name=None, **spec):
+    """Create the ReplayJob for a part of the table, and return its handle."""
+    job = JobHandle(world)
+    job.key = JOB._replace(name=name or part)
+    start, end = ({"time": format_time(hours_ago(hours))} for hours in HOURS[part])
+    source = {"topic": "table", "range": {"from": start, "to": end}}
+    job.apply(uid=f"{part}-{name}", source=source, target={"topic": "copy"}, **spec)
+    return job
+
+
+async def finish(world, job, part):
+    """Do what the worker of a running job does, and let the job complete."""
+    run = run_name_of(world.resource(job.key))
+    transaction = world.kafka.begin(f"{run}-0")
+    record = NewRecord(b"k", b"{}", (), hours_ago(HOURS[part][0] - 1).timestamp() * 1000)
+    world.kafka.produce("copy", 0, record, transaction=transaction)
+    world.kafka.commit(transaction)
+    world.kafka.commit(run, {("table", 0): job.status["plan"]["partitions"][0]["end"]})
+    await job.reconcile_until("Completed")
+
+
+async def copy_part(world, part, name=None, **spec):
+    job = apply_part(world, part, name, **spec)
+    await job.reconcile_until("Running")
+    await finish(world, job, part)
+    return job
+
+
+@pytest.mark.parametrize(("hours", "phase"), [(1, "Refused"), (30, "Planned")])
+async def test_a_producer_that_has_paused_matters_if_its_records_are_newer_than_the_copies(world, hours, phase):
+    write_records(world, 1, hours_ago(hours), "target", [1])
+    world.job.apply()
+
+    await world.job.reconcile()
+
+    assert world.job.phase == phase
+    assert ("topic target has newer records" in world.job.message()) == (phase == "Refused")
+
+
+async def test_a_newer_record_is_found_behind_which_a_backfill_has_written_older_ones(world):
+    for hours in (1, 40):
+        write_records(world, 1, hours_ago(hours), "target", [0])
+    world.job.apply()
+
+    await world.job.reconcile()
+
+    assert world.job.phase == "Refused"
+
+
+async def test_a_newer_record_in_a_partition_that_receives_nothing_does_not_matter(world):
+    write_records(world, 1, hours_ago(1), "target", [1])
+    world.job.apply(source={"topic": "source", "range": {"partitions": [0]}})
+
+    await world.job.reconcile()
+
+    assert world.job.phase == "Planned"
+
+
+@pytest.mark.parametrize("config", [{}, {"cleanup.policy": "compact"}])
+@pytest.mark.parametrize("name", [None, "job"])
+async def test_a_table_is_copied_in_parts_under_one_name_or_two(world, config, name):
+    add_table(world, **config)
+    await copy_part(world, "early", name)
+    if name:
+        await delete(world)
+
+    late = await copy_part(world, "late", name)
+
+    assert late.phase == "Completed"
+
+
+async def test_a_compacted_target_with_a_record_of_another_producer_is_refused(world):
+    add_table(world, **{"cleanup.policy": "compact"})
+    await copy_part(world, "early")
+    write_records(world, 1, hours_ago(30), "copy", [0])
+    world.now += timedelta(minutes=10)
+    late = apply_part(world, "late")
+
+    await late.reconcile()
+
+    assert late.phase == "Refused"
+    assert "topic copy is compacted" in late.message()
+
+
+async def test_an_earlier_part_is_refused_after_another_replay_has_copied_a_later_one(world):
+    add_table(world)
+    await copy_part(world, "late")
+    early = apply_part(world, "early")
+
+    await early.reconcile()
+
+    assert early.phase == "Refused"
+    assert "ReplayJob ns/late copies or has copied later records" in early.message()
+
+
+async def test_of_two_parts_that_are_applied_together_the_later_one_waits(world):
+    add_table(world)
+    late, early = apply_part(world, "late"), apply_part(world, "early")
+    await late.reconcile()
+    await early.reconcile()
+
+    waiting, _ = await asyncio.gather(late.expect_error(), early.reconcile())
+
+    assert "ReplayJob ns/early has yet to copy earlier records" in waiting.message
+    assert early.phase == "Running"
+
+    await finish(world, early, "early")
+    await late.reconcile_until("Running")
+
+
+async def test_an_earlier_part_is_refused_while_a_later_one_is_running(world):
+    add_table(world)
+    await apply_part(world, "late").reconcile_until("Running")
+    early = apply_part(world, "early")
+
+    await early.reconcile()
+
+    assert early.phase == "Refused"
+
+
+async def test_a_failed_replay_does_not_continue_after_a_producer_has_written_newer_records(world):
+    put_topic(world, schema=SAID)
+    await leave_failed_replay(world, 50, 50, 50)
+    write_records(world, 1, hours_ago(1), "target")
+    world.job.apply(validation={})
+
+    await world.job.reconcile()
+
+    assert world.job.phase == "Refused"
+    assert "can't continue: topic target has newer records" in world.job.message()
+
+    world.job.apply(uid="2", validation={}, ordering="AcceptReordering")
+    await world.job.reconcile_until("Running")
