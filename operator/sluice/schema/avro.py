@@ -87,7 +87,10 @@ class AvroSchema:
             SchemaDifference(verdict=finding.verdict, field=finding.where, reason=finding.reason)
             for finding in found.findings
         ]
-        return MigrationChanges(differences, found.dropped, found.defaulted, found.converted)
+        rejects_all = self._type.kind == writer._type.kind == "record" and any(
+            step.op is AvroOp.FAIL for step in found.root.children
+        )
+        return MigrationChanges(differences, found.dropped, found.defaulted, found.converted, rejects_all)
 
     def encode(self, value: Any, encoder: type[AvroEncoder] = AvroEncoder) -> bytes:
         """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""

@@ -70,6 +70,8 @@ class MigrationChanges:
     dropped: Sequence[str] = ()
     defaulted: Sequence[str] = ()
     converted: Sequence[str] = ()
+    rejects_all: bool = False
+    """Whether it is certain that no value can be converted, so that none loses a field either."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -68,6 +68,13 @@ def test_many_topics_share_a_registry_with_a_limit_and_their_conditions_stay():
         assert not [notice for notice in simulation.notices if notice.reason == "RegistryUnreachable"]
 
 
+def test_a_copy_to_another_registry_is_refused_until_it_says_what_becomes_of_ids():
+    with story("formats", 1) as simulation:
+        simulation.migrations.copy(how="Keep", where="elsewhere")
+
+        assert simulation.get_status(Key("ReplayJob", "shop", "sales-1-careless"))["phase"] == "Refused"
+
+
 def _exhaust_limit(simulation):
     simulation.registries.cut_off(which="here", retry_after=1, then=0)
     simulation.faults.wait(time="70s")

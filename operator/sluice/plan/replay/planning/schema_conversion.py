@@ -298,7 +298,7 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
             verdict = differences[0].verdict
             warn = warn_of_different_version if verdict is ChangeVerdict.NOTE else warn_of_inconvertible_version
             yield verdict, warn(version, target, differences, has_expression=bool(mapping.cel))
-        if changes.dropped and changes.defaulted and mapping.cel is None:
+        if changes.dropped and changes.defaulted and mapping.cel is None and not changes.rejects_all:
             dropped = list(dict.fromkeys(changes.dropped))
             defaulted = list(dict.fromkeys(changes.defaulted))
             yield ChangeVerdict.NOTE, warn_of_dropped_fields(version, dropped, defaulted)

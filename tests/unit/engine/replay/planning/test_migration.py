@@ -386,6 +386,12 @@ async def test_a_migration_that_would_lose_a_renamed_field_is_refused_among_many
     assert "[FieldsDropped]" in refusal
 
 
+async def test_a_version_whose_records_are_all_left_out_loses_no_field(listed):
+    await plan(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
+    assert listed.job.phase == "Planned"
+    assert WarningCode.FIELDS_DROPPED not in codes_of(listed.job.status)
+
+
 @pytest.mark.parametrize(("accepted", "phase"), [({}, "Refused"), ({"accept": ["FieldsDropped"]}, "Running")])
 async def test_a_field_that_is_renamed_between_the_plan_and_its_start_isnt_lost_unasked(listed, accepted, phase):
     put_topic(listed, topicName="source", schema=list_versions({2: EMAIL}))
