@@ -36,7 +36,7 @@ async def completed(world: World, **spec: Any) -> None:
     world.job.apply(uid="0", **spec)
     await world.job.reconcile(2)
     world.traces.at(100, 100, 100)
-    write_records(world, 100, topic="target")
+    write_records(world, 10, topic="target")
     await world.job.reconcile()
     assert world.job.phase == "Completed"
 

@@ -26,10 +26,10 @@ async def apply(world, name, **spec):
 
 
 async def copy(world, name, offset=100, **spec):
-    """Run a replay up to an offset of each partition."""
+    """Run a replay up to an offset of each partition. Ten records in the target stand for its copies."""
     assert await apply(world, name, **spec) == "Running", world.job.message()
     world.traces.at(offset, offset, offset)
-    write_records(world, offset, topic="target")
+    write_records(world, 10, topic="target")
     await world.job.reconcile()
     world.now += timedelta(minutes=1)
 
@@ -117,7 +117,7 @@ async def test_an_entry_of_an_earlier_release_is_compared_by_its_hash_and_its_co
 
 @pytest.mark.parametrize(
     ("deleted_below", "has_new_records", "phase"),
-    [(100, False, "Running"), (100, True, "Running"), (0, True, "Refused")],
+    [(10, False, "Running"), (10, True, "Running"), (0, True, "Refused")],
 )
 async def test_copies_that_kafka_has_deleted_may_be_made_again(world, deleted_below, has_new_records, phase):
     await copy(world, "first")
@@ -192,7 +192,7 @@ async def test_a_stopped_replay_continues_if_another_has_only_repeated_what_it_h
 async def test_a_stopped_replay_is_not_refused_for_copies_that_had_expired_before_its_plan(world):
     await copy(world, "old")
     for number in range(3):
-        world.kafka.delete_records("target", number, 100)
+        world.kafka.delete_records("target", number, 10)
     await copy(world, "new", 40)
     await delete(world)
 

@@ -20,7 +20,7 @@ def source(is_set, chosen=LAST_DAYS):
 
 async def leave_replay(world, offset, **spec):
     """Run a replay up to an offset and delete it. Then the source gets records that a new plan would copy."""
-    world.job.apply(uid="first", **spec)
+    world.job.apply(uid=f"until-{offset}", **spec)
     await world.job.reconcile(2)
     world.traces.at(offset, offset, offset)
     await world.job.reconcile()
