@@ -83,6 +83,7 @@ class Conversions(Subject):
                     zip(schemas.key_ids, register_all(registry, f"{name}-key", model.KEY_TEXTS), strict=True)
                 )
                 schema["keyFraming"], target["partitioning"] = "Confluent", "ByKey"
+                topic["partitioner"] = "Murmur2"
         else:
             versions = {id_: one for id_, one in usable if one != lacking} or dict(usable)
             versions = versions if kind == "validate" else dict(enumerate(shapes, 901))

@@ -226,6 +226,9 @@ class DeclaredDelivery(Subject):
             return
         spec = {"source": {"topic": PAYMENTS.name}, "target": {"topic": name, "partitioning": "ByKey"}}
         due = self._list_committed()
+        places = {(one.key, one.partition) for one in self.payments.values()}
+        if len(dict(places)) < len(places) or len({one.partitions for one in self.payments.values()}) > 1:
+            spec["accept"] = ["KeysSplit"]  # the repair can't restore the order of a key's records
         if attempt := simulation.workers.create(name, spec | ({"allowRepeatsIn": [name]} if confirmation else {})):
             is_forbidden = partitioner == "Custom" or (delivery == "AtMostOnce" and not confirmation)
             self.repairs.append(Repair(attempt.key, partitioner, is_forbidden, due))

@@ -227,7 +227,7 @@ class ChangingSchemas(Subject):
             order, customer = model.make_order(shape, number), f"customer {number % 5}"
             value, headers = model.frame(schema_id, model.encode(shape, order), place)
             key = model.make_key(self.key_ids[number % 2], customer) if self.key_ids else customer.encode()
-            new, partition = NewRecord(key, value, (*headers, ("number", b"%d" % number))), number // 2 % PARTITIONS
+            new, partition = NewRecord(key, value, (*headers, ("number", b"%d" % number))), number % 5 % PARTITIONS
             (record,) = self.simulation.kafka.produce(ORDERS.name, partition, new)
             self.orders[number] = WrittenOrder(shape, schema_id, order, partition, record)
 

@@ -22,6 +22,10 @@ _INTERRUPTIONS = ("kill", "evict", "delete", "change onError")
 _FAULTS = (*[None] * 6, *["open transaction", "kill operator"] * 2, *_INTERRUPTIONS)
 _ADVICE = ("Exclude", "Include")
 _PATIENCE_SECONDS = 120
+_INTO_ONE_PARTITION = {
+    "target": {"topic": "copy", "partitioning": "Explicit", "partition": 0},
+    "ordering": "AcceptReordering",
+}
 
 
 def _draw_specs(copying):
@@ -98,7 +102,7 @@ class Copying(Subject):
     )
     def copy_from_long_log(self, fields, stragglers):
         end = {"time": write_time(self.topics.create_long_source(stragglers))}
-        spec = {"source": {"topic": LONG_SOURCE, "range": {"to": end, **fields}}, "target": {"topic": "copy"}}
+        spec = {"source": {"topic": LONG_SOURCE, "range": {"to": end, **fields}}} | _INTO_ONE_PARTITION
         self._run(f"copy-{next(self._numbers)}", spec)
 
     @action(is_epilogue=True, older_batches=(0, 1, 3), minutes=(0.5, 5, 20))
@@ -106,7 +110,7 @@ class Copying(Subject):
         """Copy the last ``minutes`` of a log in which Kafka's lookup of a time can find nothing."""
         now_ms = self.topics.create_misdated_source(older_batches)
         start = {"time": write_time(now_ms - int(minutes * MINUTE_MS))}
-        spec = {"source": {"topic": MISDATED_SOURCE, "range": {"from": start}}, "target": {"topic": "copy"}}
+        spec = {"source": {"topic": MISDATED_SOURCE, "range": {"from": start}}} | _INTO_ONE_PARTITION
         self._run(f"copy-{next(self._numbers)}", spec)
 
     @action(3, always=True, when=_has_last_run, has_new_run_id=(False, True, True))

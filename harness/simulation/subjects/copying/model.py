@@ -129,7 +129,7 @@ def predict(name, spec, situation, unread=()):
     spans = _list_spans(spec, situation, prediction.refusals)
     prediction.refusals += _list_target_refusals(spec, situation, spans)
     for span in spans:
-        for code, is_certain in _list_range_risks(spec, span, situation):
+        for code, is_certain in (*_list_range_risks(spec, span, situation), *_list_target_risks(spec, span, situation)):
             if code not in spec.get("accept", ()):
                 (prediction.refusals if is_certain else prediction.doubts).append(code)
     if not prediction.refusals:
@@ -265,6 +265,24 @@ def _list_range_risks(spec, span, situation):
         yield "EndNotReached", True
 
 
+def _list_target_risks(spec, span, situation):
+    """As `_list_range_risks`, for the places of keys, and for the records that the target already has."""
+    logs, target = situation.sources[span.source], situation.targets[span.target]
+    records = [record for record in logs[span.partition].records if span.has(record)]
+    partitioning = spec["target"].get("partitioning", "Preserve")
+    if partitioning == "ByKey":  # the keys are in random partitions, so they may fit no partitioner
+        yield "KeysSplit", False
+    elif partitioning == "Preserve" and len(target.partitions) != len(logs):
+        yield "KeysSplit", any(record.key for record in records)
+    if spec.get("ordering", "Refuse") == "Refuse":
+        number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, None)
+        there = target.partitions[number] if number in range(len(target.partitions)) else []
+        if target.is_compacted:
+            yield f"{span.target[1]} is compacted", bool(records and there)
+        # Only a record that no replay has written counts, and the model doesn't know the writers.
+        yield "old values would come after newer ones", False
+
+
 def _list_target_refusals(spec, situation, spans):
     ordering, keeps_numbers = (
         spec.get("ordering", "Refuse"),
@@ -282,8 +300,6 @@ def _list_target_refusals(spec, situation, spans):
             yield f"{name} needs at least|partition {partition} of {name}"
         if is_elsewhere and span.partition >= count:
             yield f"{name} needs at least"
-        if ordering == "Refuse" and target.is_compacted:
-            yield f"{name} is compacted"
         if ordering == "Refuse" and target.has_writer:
             yield f"{name} is being written to"
         if ordering == "SkipSuperseded" and target.has_append_time:

@@ -110,8 +110,10 @@ class SpecDrawer:
             explicit | {"partitions": pairs},
         )
         spec = {"source": source, "target": target | chance.choice((*ways, *[{}] * 5))}
-        needs_confirmation = not {"latest", "live"}.isdisjoint(targets)
-        return spec | ({"ordering": "AcceptReordering"} if needs_confirmation else {})
+        # Each target has newer records than the sources, and their keys are in random partitions.
+        spec["ordering"] = "AcceptReordering"
+        prediction = self._predict(spec)
+        return spec | ({"accept": ["KeysSplit"]} if "KeysSplit" in (*prediction.refusals, *prediction.doubts) else {})
 
     def _add_range(self):
         chance, source = self._chance, self._spec["source"]

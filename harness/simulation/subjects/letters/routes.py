@@ -34,12 +34,20 @@ class Layout(NamedTuple):
         return {"partitions": self.partitions} | ({"partitioner": self.declared} if self.declared else {})
 
 
-def _choose_partition(origin, target, previous, key):
-    """The partition of a dead letter by the manual's table; None if it is unroutable."""
-    is_alike = origin.partitions == target.partitions and len({origin.declared, target.declared} - {None}) < 2
-    if key is None or (is_alike and target.declared not in _KNOWN):
+def _is_alike(origin, target):
+    return origin.partitions == target.partitions and len({origin.declared, target.declared} - {None}) < 2
+
+
+def _choose_partition(origin, target, previous, key, plan):
+    """The partition of a dead letter by the manual's table; None if it is unroutable.
+
+    An undeclared partitioner is that of the origin, from whose few keys the ``plan`` may or may not have inferred it.
+    """
+    is_inferred = target.declared is None and plan["destinations"][0].get("byKey")
+    if key is None or (_is_alike(origin, target) and target.declared not in _KNOWN and not is_inferred):
         return previous % target.partitions
-    return None if target.declared == "Custom" else HASHES[target.declared or "Murmur2"](key) % target.partitions
+    partitioner = target.declared or origin.declared or "CRC32"
+    return None if target.declared == "Custom" else HASHES[partitioner](key) % target.partitions
 
 
 def _build_redrive(source, redrive):
@@ -86,11 +94,6 @@ class RedriveRoutes(Subject):
         target = origin if to == "origin" else Layout(f"{name}-retry", _PARTITIONS[to], of_target)
         if target != origin:
             apply_topic(simulation, target.name, target.to_spec())
-        expected, unroutable = {}, int(stray is not None)
-        for previous, record in failed:
-            if int(dict(record.headers).get(_COUNT, 0)) < (max_replays or 3):
-                expected[record.value] = _choose_partition(origin, target, previous, record.key)
-                unroutable += expected[record.value] is None
         redrive = {
             "format": KINDS[kind],
             "topics": [{"origin": name} | ({} if target == origin else {"target": target.name})],
@@ -107,6 +110,16 @@ class RedriveRoutes(Subject):
         for reader in (name, f"{name}-audit") if has_other_reader else (name,):
             simulation.kafka.commit(reader, {(target.name, 0): 0})
         spec = _build_redrive({"deadLettersOf": name} if by_group else {"topic": letters}, redrive)
+        plan = self._plan(name, spec, origin, target, grows)
+        if plan is None:  # the user follows the refusal's advice
+            target = target._replace(declared="CRC32")
+            apply_topic(simulation, target.name, target.to_spec())
+            plan = self._plan(f"{name}-declared", spec, origin, target, grows)
+        expected, unroutable = {}, int(stray is not None)
+        for previous, record in failed:
+            if int(dict(record.headers).get(_COUNT, 0)) < (max_replays or 3):
+                expected[record.value] = _choose_partition(origin, target, previous, record.key, plan)
+                unroutable += expected[record.value] is None
         ends_as = "Failed" if unroutable and stray != "Skip" else "Completed"
         attempt = run_replay(simulation, name, spec, dies_after, ends_as)
         self._check_records(attempt, target, failed, expected)
@@ -122,6 +135,22 @@ class RedriveRoutes(Subject):
             self._check_none_waits(name, target)
         if by_group:
             simulation.delete(Key("ConsumerGroup", "shop", name))
+
+    def _plan(self, name, spec, origin, target, has_grown):
+        """The plan of a dry run, or None if Sluice rightly asks for the target's partitioner."""
+        simulation = self.simulation
+        attempt = simulation.workers.create(f"{name}-trial", spec | {"dryRun": True})
+        for _ in range(15):
+            if attempt.phase is None:
+                simulation.wait(2)
+        status, phase, words = attempt.status, attempt.phase, attempt.words
+        simulation.workers.remove(attempt)
+        if phase != "Refused":
+            return status["plan"]
+        is_unknown = origin.declared == "Custom" or (origin.declared is None and has_grown)
+        if target.declared or _is_alike(origin, target) or not is_unknown or "spec.partitioner" not in words:
+            simulation.violate("a Redrive is refused only if no record shows where its keys belong", words)
+        return None
 
     def _fail_records(self, kind, origin, letters, *, has_stray):
         """Write records and their dead letters; returns each record after its partition."""
@@ -154,7 +183,9 @@ class RedriveRoutes(Subject):
                     _PLACED,
                     f"{record.key} of {previous} is in {partition} of {target}, not in {expected.get(record.value)}",
                 )
-            if record.key and partition != target.place(record.key) and not list_warned(attempt.status, "KeysSplit"):
+            has_writers = target.declared or not target.name.endswith("-retry")
+            is_misplaced = record.key and has_writers and partition != target.place(record.key)
+            if is_misplaced and not list_warned(attempt.status, "PartitionNumbersKept"):
                 violate(
                     "a key is where its topic's writers put it, or the plan has warned", f"{record}: {attempt.words}"
                 )

@@ -246,7 +246,7 @@ class Records(Subject):
 
         with tempfile.NamedTemporaryFile("w") as file, patch.object(kafka, "after_write", lose_answer):
             print(*lines, sep="\n", file=file, flush=True)
-            flags = "--file", file.name, "--input", "json"
+            flags = "--file", file.name, "--input", "json", "--accept", "KeysSplit"
             look = simulation.person.run(name, meanwhile, "topic", "produce", name, *flags)
         written = [
             (change.subject[1], record.key, int(record.value.rpartition(b".")[2]))

@@ -8,6 +8,7 @@ from unittest.mock import patch
 
 from harness.simulation.kafka import NewRecord
 from harness.simulation.subject import Subject, action
+from harness.simulation.subjects.contracts.model import HASHES
 from harness.simulation.subjects.pace.arrivals import check_maximum_rates, list_arrivals
 from harness.simulation.subjects.pace.sources import build_headers, build_spec
 from harness.simulation.subjects.replays.workers import ENDED
@@ -52,8 +53,9 @@ class PacedReplays(Subject):
         count = 200 if trouble == "slow worker" else 100
         values = [hashlib.sha512(b"%d" % number).digest() for number in range(count)]
         for partition in (0, 1):
+            keys = (key for key in (b"%d" % n for n in itertools.count()) if HASHES["Murmur2"](key) % 2 == partition)
             records = [
-                NewRecord(value[:4], value, build_headers(target, number % 2, way))
+                NewRecord(next(keys), value, build_headers(target, number % 2, way))
                 for number, value in enumerate(values[partition::2])
             ]
             simulation.kafka.produce(source, partition, *records, compression=codec)

@@ -56,6 +56,11 @@ class KeySample:
         return hits * math.log(choices) >= math.log(_GOOD_ODDS)
 
     @property
+    def candidates(self) -> tuple[Partitioner, ...]:
+        """Those of ``fitting`` that a replay may rely on. A few keys fit some smaller number of partitions by chance."""
+        return self.fitting if self.previous is None or self.is_good_evidence else ()
+
+    @property
     def has_split_key(self) -> bool:
         """Whether a key was found in two partitions."""
         return len({key.hashes for key in self.keys}) < len(self.keys)

@@ -78,7 +78,7 @@ def _list_fitting(declared: Partitioner | None, sample: KeySample | None) -> tup
     """The partitioners that a topic's producers may use."""
     if declared is not None:
         return (declared,)
-    return HASHES if sample is None else sample.fitting
+    return HASHES if sample is None else sample.candidates
 
 
 def _choose(
@@ -90,7 +90,7 @@ def _choose(
     """
     if target is None:
         return None
-    candidates = list(target.fitting)
+    candidates = list(target.candidates)
     for fitting in of_sources:
         common = [one for one in candidates if one in fitting]
         if common or not target.keys:
