@@ -147,7 +147,8 @@ class Source(Model):
             "What happens if retention deletes records of the range before they are copied. With `Fail`, the replay "
             "fails and reports the missing offsets. With `Skip`, it continues with the remaining records, and counts "
             "the missing offsets in `progress.expired`. To continue a failed replay, delete it and apply it again with "
-            "`Skip`. With `archive`, `Fail` also refuses the replay if part of the range is missing from the archive."
+            "`Skip`. `Fail` also refuses a Copy if Kafka has already deleted the start of the range, or if part of the "
+            "range is missing from its `archive`."
         ),
     )
 

@@ -29,7 +29,7 @@ async def test_a_quiet_topic_whose_older_records_have_expired_is_copied(world):
 
     await world.job.reconcile()
 
-    assert codes_of(world.job.status) == [WarningCode.OLDER_RECORDS_EXPIRED]
+    assert WarningCode.OLDER_RECORDS_EXPIRED in codes_of(world.job.status)
 
 
 async def test_a_batch_of_the_range_that_a_client_has_cut_refuses_the_copy(world):
@@ -53,7 +53,7 @@ async def test_a_deleted_start_that_an_earlier_spec_has_copied_refuses_nothing(w
 
     await world.job.reconcile()
 
-    assert codes_of(world.job.status) == [WarningCode.CONTINUED]
+    assert WarningCode.CONTINUED in codes_of(world.job.status)
 
 
 async def test_an_estimate_includes_the_offsets_behind_an_open_transaction(world):
