@@ -1,9 +1,11 @@
 """Erases keys with the command, and checks that the statements in each Erasure's certificate are true."""
 
 import json
+import math
 from datetime import datetime
 from typing import NamedTuple
 
+from harness.simulation.simulation import OPERATOR_PRINCIPAL
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER_REF
 from harness.simulation.subjects.topics import CUSTOMERS, NAMES, to_topic_key
@@ -13,6 +15,8 @@ _AUDIT = "sluice-replay-audit"
 _KEYS = {"text": b"key 0", "number 9": (9).to_bytes(8), "number 266": (266).to_bytes(8)}
 _WEEK_MS = "604800000"
 _LOWERED = ("min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms")
+_LAST_CHECK_SECONDS = 60
+"""Time between Sluice's last check and its tombstone, if faults delay the requests in between."""
 
 
 class Request(NamedTuple):
@@ -22,6 +26,8 @@ class Request(NamedTuple):
     topic_id: object
     values: dict
     dead_letters: dict
+    key: bytes
+    time: float
 
 
 def _to_group_key(name):
@@ -39,6 +45,8 @@ class Erasures(Subject):
         self._calm_since = None
         self._restored_refusals = set()
         self._was_restored = False
+        self._read = 0
+        self._written = {}
 
     def prepare(self):
         self.simulation.kafka.rolls_every_batch = self.simulation.seed % 2 == 0
@@ -70,7 +78,7 @@ class Erasures(Subject):
         erasure, group = f"request-{len(self._requests)}", simulation.get(_to_group_key(name))
         values = {place: record for place, record in self._list_values(name).items() if record.key == value}
         dead_letters = {group["metadata"]["uid"]: f"topic {name}-dlq"} if group else {}
-        self._requests[erasure] = Request(name, topic.id, values, dead_letters)
+        self._requests[erasure] = Request(name, topic.id, values, dead_letters, value, simulation.now)
         flags = [*flags, "--name", erasure, "-n", "shop", "--timeout", "0", "--key-file", "-"]
         if given == "hex":
             flags += ["--encoding", "hex"]
@@ -103,6 +111,7 @@ class Erasures(Subject):
 
     def check(self):
         self._check_refusals()
+        self._check_tombstones()
         audit = self.simulation.kafka.topics.get(_AUDIT)
         if not audit:
             return
@@ -114,6 +123,32 @@ class Erasures(Subject):
                 self._read_ids.add(entry["id"])
                 self._certificates[entry["uid"]] = entry
                 self._check_certificate(entry, self._requests[entry["job"].partition("/")[2]])
+
+    def _check_tombstones(self):
+        """A value with a wrong timestamp isn't protected if Sluice only saw it long after the request."""
+        journal = self.simulation.kafka.journal
+        changes, self._read = journal[self._read :], len(journal)
+        for change in changes:
+            if change.kind != "append" or change.subject[0] not in NAMES:
+                continue
+            for record in change.records:
+                place = (*change.subject, record.key)
+                if record.value and abs(record.timestamp / 1000 - change.time) < 1:
+                    self._written[place] = change.time
+                elif not record.value and change.principal == OPERATOR_PRINCIPAL:
+                    requested = self._find_last_request(change.subject[0], record.key)
+                    if requested + 1 < self._written.get(place, 0) < change.time - _LAST_CHECK_SECONDS:
+                        self.simulation.violate("an erasure destroys no value from after its request", place)
+
+    def _find_last_request(self, topic, key):
+        """An Erasure that was created again from a backup is a new request."""
+        times = []
+        for name, request in self._requests.items():
+            if (request.topic, request.key) == (topic, key):
+                times.append(request.time)
+                if body := self.simulation.get(Key("Erasure", "shop", name)):
+                    times.append(datetime.fromisoformat(body["metadata"]["creationTimestamp"]).timestamp())
+        return max(times, default=math.inf)
 
     def _check_refusals(self):
         """Without a fault, Kafka refuses only what is wrong, and goes on refusing it."""

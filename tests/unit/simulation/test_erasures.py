@@ -38,6 +38,20 @@ def test_restored_ones_stop_and_leave_the_later_lags_to_the_topic(had_max_lag, f
         assert topic.number(MAX_LAG) > 5000
 
 
+def test_one_that_waits_for_a_broker_leaves_the_value_that_is_written_in_the_meantime():
+    with story("erasures", 2) as simulation:
+        follower = simulation.kafka.topics[CUSTOMERS].partitions[0].replicas[-1]
+        simulation.kafka.stop_broker(follower)
+        simulation.erasures.erase(name=CUSTOMERS, key="text", given="hex", then=10)
+        simulation.erasures.produce(name=CUSTOMERS, age="now", then=70)
+        simulation.kafka.start_broker(follower)
+
+        watched = simulation.command("erasure", "watch", "request-0", "-n", "shop")
+
+        assert watched.exit_code == 1
+        assert "WrittenAgain: the key isn't erased" in watched.stdout
+
+
 def test_one_that_has_begun_names_the_request_that_its_kafka_lacks_later():
     with story("erasures", 2) as simulation:
         simulation.erasures.erase(name=CUSTOMERS, key="text", given="hex")

@@ -17,6 +17,7 @@ class FramedKeys(Subject):
 
     def prepare(self):
         self._requests, self._latest, self._count = {}, {}, 0
+        self._undeclared = set()
 
     @action(1, key_id=_KEY_IDS, in_header=(False, True), when=lambda customers, **_: customers._latest)
     def produce(self, key_id, in_header):
@@ -29,11 +30,15 @@ class FramedKeys(Subject):
         when=lambda customers, **_: len(customers._requests) < 2 and customers.simulation.faults.is_calm(),
     )
     def erase(self, customer, key_id):
+        """If the Topic doesn't declare its keys' schema ids, most users do that in their request."""
         simulation = self.simulation
+        is_declared = simulation.seed % 3 != 0
         if not self._latest:
             schema = {"format": "Avro", "framing": "Confluent", "schemaId": 1, "definition": TEXTS["first"]}
             spec = {"clusterRef": CLUSTER_REF, "partitions": _PARTITIONS, "config": {"cleanup.policy": "compact"}}
-            if simulation.apply(*CUSTOMERS, spec | {"schema": schema | {"keyFraming": "Confluent"}}):
+            if is_declared:
+                schema["keyFraming"] = "Confluent"
+            if simulation.apply(*CUSTOMERS, spec | {"schema": schema}):
                 simulation.manifests.popitem()
             simulation.wait(1)
             if not simulation.is_ready(CUSTOMERS):
@@ -48,6 +53,10 @@ class FramedKeys(Subject):
             {value for key, value in self._latest.items() if key.endswith(customer.encode())},
         )
         flags = ["--name", name, "-n", "shop", "--timeout", "0", "--key-file", "-", "--encoding", "hex"]
+        if not is_declared and key_id == _KEY_IDS[0]:
+            self._undeclared.add(name)
+        elif not is_declared:
+            flags += ["--key-framing", "Confluent"]
         simulation.command("topic", "erase", CUSTOMERS.name, *flags, answers=make_key(key_id, customer).hex().encode())
 
     def _write(self, key_id, in_header):
@@ -68,6 +77,9 @@ class FramedKeys(Subject):
                 simulation.violate("an erasure leaves other keys alone", key)
         for name, (_, values) in self._requests.items():
             phase = simulation.get_status(Key("Erasure", "shop", name)).get("phase")
+            ready = simulation.get_condition(Key("Erasure", "shop", name))
+            if phase == "Refused" and "keyFraming" in ready["message"] and name not in self._undeclared:
+                simulation.violate("a key with declared schema ids can be erased", f"{name}: {ready}")
             left = [record for record in records if record.value in values]
             if left and phase in ("KeyNotFound", "ValuesErased", "Erased"):
                 simulation.violate("a key is erased under each of its ids", f"{name} is {phase}: {left[0]}")

@@ -164,6 +164,10 @@ class PacedReplays(Subject):
         simulation.wait(5)
         check = "a replay fails exactly if its workers fail more often than backoffLimit"
         self._require((attempt.phase == "Failed") == bool(extra_kills), check, attempt, attempt.phase)
+        if limit and not extra_kills:
+            simulation.wait(15)
+            reasons = [one.reason for one in simulation.find_notices(attempt.key, attempt.applied)]
+            self._require("WorkersFailing" in reasons, "a replay reports its first failed worker", attempt, reasons)
         simulation.workers.remove(attempt)
 
     @action(0.7, always=True, deadline=(8, 12), ttl=(None, 10, 30))

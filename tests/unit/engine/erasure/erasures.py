@@ -153,7 +153,9 @@ def put_erasure(world, name="request", key=KEY, namespace="ns", **spec):
     world.kubernetes.merge("Secret", namespace, secret, {"type": SECRET_TYPE})
     annotations = {"sluice.dev/requested-by": "eve"}
     full = {"topic": TOPIC, "secretName": name, **spec}
-    return world.put("Erasure", name, full, namespace=namespace, annotations=annotations)
+    return world.put(
+        "Erasure", name, full, namespace=namespace, annotations=annotations, creationTimestamp=f"{world.now:%FT%TZ}"
+    )
 
 
 def annotate(world, key, name, value):

@@ -26,7 +26,6 @@ from tests.unit.engine.erasure.erasures import (
     KEY,
     TOPIC,
     TOPIC_KEY,
-    count_values,
     fill_topic,
     find_tombstones,
     list_certificates,
@@ -252,20 +251,31 @@ async def test_an_erasure_that_is_deleted_after_its_audit_entry_hides_nothing():
     assert await list_erased(world) == ()
 
 
-async def test_a_key_that_is_written_during_the_approval_is_compacted_under_the_approved_plan():
+async def test_a_tombstone_that_is_written_during_the_approval_is_compacted_under_the_approved_plan():
     world = await make_world(in_kafka=False)
     key = await await_approval(world)
     world.merge(key, {"status": {"plan": {"hash": "0123456789abcdef"}}})
-    write_record(world, 1, KEY)
+    write_record(world, 1, KEY, None)
     await run_to_end(world, key)
-    assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
+    assert (read_phase(world, key), find_tombstones(world)[-2:]) == ("ValuesErased", [1, 1])
     assert {one.erasure for one in await list_erased(world)} == {"0123456789abcdef"}
 
 
-async def test_without_compaction_the_result_has_the_records_that_came_during_the_approval():
-    world = await make_world({"retention.ms": "86400000"})
+@pytest.mark.parametrize("config", [COMPACTED, {"retention.ms": "86400000"}])
+@pytest.mark.parametrize("in_kafka", [False, True])
+async def test_a_value_that_is_written_during_the_approval_ends_the_erasure_before_it_hides_anything(config, in_kafka):
+    world = await make_world(config, in_kafka=in_kafka)
     key = await await_approval(world)
     write_record(world, 1, KEY)
+    await run_to_end(world, key)
+    assert read_phase(world, key) == "WrittenAgain"
+    assert (await list_erased(world), find_tombstones(world)) == ((), [])
+
+
+async def test_without_compaction_the_result_has_the_tombstones_that_came_during_the_approval():
+    world = await make_world({"retention.ms": "86400000"})
+    key = await await_approval(world)
+    write_record(world, 1, KEY, None)
     assert await world.try_reconcile(key) != Outcome()
     status = world.status(key)
     assert [one["partition"] for one in status["result"]["left"]] == [0, 1, 2]

@@ -1,6 +1,7 @@
 """The Secret with an Erasure's key: when it is awaited, and when it is deleted."""
 
 from contextlib import suppress
+from datetime import timedelta
 
 import pytest
 
@@ -30,6 +31,7 @@ async def test_an_erasure_without_its_key_keeps_looking_for_it(data, error):
     world = make_erasure_world()
     key = put_erasure(world)
     world.merge(SECRET, {"data": data}) if data else world.delete(SECRET)
+    world.now += timedelta(hours=1)
     found = await world.try_reconcile(key)
     assert (type(found), found.retry_after, "result" in world.status(key)) == (error, 60, False)
 

@@ -369,7 +369,7 @@ async def test_a_kafka_that_refuses_the_settings_gets_no_tombstone(world: World)
     assert (read_phase(world, key), find_tombstones(world), read_config(world)) == ("Refused", [], COMPACTED)
 
 
-async def test_it_waits_for_approvals_and_then_also_erases_what_came_meanwhile() -> None:
+async def test_it_waits_for_the_approval_of_another_user() -> None:
     world = await make_filled_world(replayPolicy={"approvals": 1})
     key = put_erasure(world)
     await run_round(world, key)
@@ -377,7 +377,6 @@ async def test_it_waits_for_approvals_and_then_also_erases_what_came_meanwhile()
     assert "kubectl sluice erasure approve request" in world.message(key)
     for user, phase in (("eve", "AwaitingApproval"), ("bob", "ValuesErased")):
         assert (find_tombstones(world), read_config(world)) == ([], COMPACTED)
-        write_record(world, 1, KEY)
         annotate(world, key, APPROVED_BY, [{"user": user, "planHash": plan, "at": "2026-11-24T00:00:00Z"}])
         await run_to_end(world, key)
         assert read_phase(world, key) == phase
@@ -465,7 +464,9 @@ async def test_copies_are_in_status_and_certificate_and_so_is_a_cluster_that_can
     world: World,
 ) -> None:
     await record_replay(world, "gone", "archive")
-    world.put("MessagingCluster", "away", {"external": {"bootstrapServers": ["away:1"]}}, namespace="kafka")
+    away = {"external": {"bootstrapServers": ["away:1"]}}
+    world.put("MessagingCluster", "away", away | {"allowedNamespaces": ["ns"]}, namespace="kafka")
+    world.put("MessagingCluster", "unrelated", away, namespace="stranger")
     key = put_erasure(world)
     await run_to_end(world, key)
     assert [one["where"] for one in world.status(key)["copies"]] == ["MessagingCluster kafka/away", "topic archive"]
@@ -494,24 +495,6 @@ async def test_an_erasure_leaves_the_lags_to_a_window_that_has_opened_meanwhile(
     await run_to_end(world, key)
     assert read_config(world) == COMPACTED | lifted
     assert len(list_certificates(world)) == 1
-
-
-@pytest.mark.parametrize("erased", [7, 8])
-async def test_the_same_key_under_another_schemas_id_is_named_until_it_is_erased_too(erased: int) -> None:
-    def frame(schema: int, rest: bytes = b"*") -> bytes:
-        return b"\0" + schema.to_bytes(4, "big") + rest
-
-    world = await make_filled_world()
-    for partition, framed in enumerate((frame(1), frame(7), frame(3, b"**"))):
-        write_record(world, partition, framed)
-    key = put_erasure(world, key=frame(erased))
-    await run_to_end(world, key)
-    others = "schema id 1" if erased == 7 else "schema ids 1, 7"
-    assert [one["where"] for one in world.status(key)["copies"]] == [f"topic {TOPIC}, under {others}"]
-    assert "may also be in 1 other place" in world.message(key)
-    if erased == 7:
-        await run_to_end(world, second := put_erasure(world, "second", key=frame(1)))
-        assert (read_phase(world, second), world.status(second).get("copies", [])) == ("ValuesErased", [])
 
 
 async def test_with_key_framing_the_key_is_erased_under_every_schema_id() -> None:

@@ -18,7 +18,6 @@ from tests.unit.engine.erasure.erasures import (
     TOPIC,
     TOPIC_KEY,
     compact_all,
-    count_values,
     find_tombstones,
     has_secret,
     list_certificates,
@@ -28,7 +27,6 @@ from tests.unit.engine.erasure.erasures import (
     read_config,
     read_phase,
     run_round,
-    run_to_end,
     write_record,
 )
 
@@ -159,11 +157,11 @@ async def test_an_unfinished_proof_remains_in_the_phase_of_compaction(world, mon
     assert read_phase(world, key) == "Compacting"
 
 
-async def test_the_start_adds_the_records_and_schema_ids_that_came_during_the_approval():
+async def test_the_start_adds_the_tombstones_and_schema_ids_that_came_during_the_approval():
     world = await make_filled_world(schema=FRAMED, replayPolicy={"approvals": 1})
     write_record(world, 0, frame(1))
     await reconcile_at(world, key := put_erasure(world, key=frame(1)), 0)
-    write_record(world, 1, frame(2))
+    write_record(world, 1, frame(2), None)
     world.merge(TOPIC_KEY, {"spec": {"replayPolicy": None, "schema": None}})
     await reconcile_at(world, key, 30)
     plan = world.status(key)["plan"]
@@ -199,18 +197,6 @@ async def test_a_value_that_only_a_follower_has_after_the_tombstones_is_reported
     partition.batches[:] = [batch for batch in partition.batches if batch.records[0].key != KEY]
     await reconcile_at(world, key, 20)
     assert read_phase(world, key) == "WrittenAgain"
-
-
-async def test_a_value_that_the_tombstone_has_superseded_is_not_taken_for_a_new_one(world):
-    key, late = put_erasure(world), []
-
-    def write_after_start():
-        if "compaction" in world.status(key) and not late:
-            late.append(write_record(world, 0, KEY))
-
-    world.customers.effect = write_after_start
-    await run_to_end(world, key)
-    assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
 
 
 async def test_an_erasure_from_a_namespace_that_is_not_allowed_waits_without_a_result(world):

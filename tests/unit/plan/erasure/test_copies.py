@@ -2,10 +2,13 @@
 
 from typing import Any
 
+import pytest
+
 from sluice.plan.erasure.key_copy_locations import (
     MOST_COPIES,
     ClusterTopic,
     CopyingReplay,
+    list_unread_clusters,
     trace_copies,
     truncate_copies,
 )
@@ -76,3 +79,27 @@ def test_a_job_with_full_samples_may_quote_the_key() -> None:
 def test_a_list_that_is_too_long_says_what_it_leaves_out() -> None:
     found = trace_copies(HERE, [local(copy("customers", f"t{number}")) for number in range(MOST_COPIES + 2)], None)
     assert truncate_copies(found)[-1].where == "2 more places"
+
+
+def make_cluster(namespace, *allowed):
+    metadata = {"namespace": namespace, "name": "main"}
+    return {"kind": "MessagingCluster", "metadata": metadata, "spec": {"allowedNamespaces": list(allowed)}}
+
+
+@pytest.mark.parametrize(
+    ("own_allows", "unread", "expected"),
+    [
+        ("shop", [make_cluster("billing")], []),
+        ("*", [make_cluster("billing")], ["unchecked clusters"]),
+        ("shop", [make_cluster("billing", "kafka")], ["unchecked clusters"]),
+        ("shop", [make_cluster("billing", "*")], ["MessagingCluster billing/main"]),
+        ("shop", [make_cluster("billing"), make_cluster("shop")], ["MessagingCluster shop/main"]),
+    ],
+)
+def test_an_unread_cluster_is_named_only_to_its_users_and_counted_only_if_a_replay_can_reach_it(
+    own_allows, unread, expected
+):
+    copies = list_unread_clusters("shop", [make_cluster("kafka", own_allows)], [unread])
+
+    assert [copy.where for copy in copies] == expected
+    assert not [copy for copy in copies if "billing" in copy.why]

@@ -57,8 +57,8 @@ def test_a_schema_id_has_four_bytes():
         (frame(7), frame(8), False, False, {8}),
         (frame(7), frame(8), True, False, set()),
         (frame(7), frame(8, b"joann"), False, False, set()),
-        (frame(7), b"ann", False, False, set()),
-        (b"ann", frame(8), False, False, set()),
+        (frame(7), b"ann", False, False, {0}),
+        (b"ann", frame(8), False, False, {8}),
     ],
 )
 def test_without_framing_only_the_very_key_counts_and_values_under_other_ids_are_noted(
