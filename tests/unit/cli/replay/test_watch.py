@@ -108,6 +108,14 @@ def test_piped_output_has_a_line_for_each_change_of_phase_reason_or_tenth(
     assert printed.out == "february: Completed, 1,200 records, 1 byte\n"
 
 
+def test_failing_workers_get_a_line_with_the_cause(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    fails = job(phase="Running", **moved(11), **ready("WorkersFailing", "out of memory"))
+    watch(monkeypatch, job(phase="Running", **moved(11)), fails, job(phase="Cancelled"))
+    assert "february: Running, 11%: out of memory" in capsys.readouterr().err
+
+
 def test_a_long_message_of_the_end_is_not_printed_twice(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

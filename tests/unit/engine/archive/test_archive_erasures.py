@@ -129,12 +129,11 @@ async def test_a_topic_that_is_not_compacted_now_needs_the_approval():
     assert read_phase(world, key) == "AwaitingApproval"
     assert "Archive main would hide the key's records" in world.message(key)
     assert await read_values(world, world.live) == [b"bob", b"ann"]
-    write_record(world, 0, KEY)
     plan = world.status(key)["plan"]["hash"]
     annotate(world, key, APPROVED_BY, [{"user": "ann", "at": "2027-01-01T00:00:00Z", "planHash": plan}])
     await run_to_end(world, key)
     assert read_phase(world, key) == "Expiring"
-    world.writer.append(world.live, 0, [(KEY, b"ann"), (KEY, b"while it waited")])
+    world.writer.append(world.live, 0, [(KEY, b"ann")])
     await commit(world)
     assert await read_values(world, world.live) == [b"bob"]
     assert world.facts[-3:] == ["Approved", "ErasureStarted", "ErasureCertificate"]

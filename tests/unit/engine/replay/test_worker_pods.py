@@ -109,7 +109,9 @@ async def test_a_refusal_that_is_over_isnt_blamed_while_kubernetes_backs_off(wor
     tell_creation(world.kubernetes, get_job(world), world.now.timestamp(), QUOTA)
     tell_creation(world.kubernetes, get_job(world), world.now.timestamp() + 5)
     put_worker(world, build_exit(world, 1), phase="Failed")
-    assert (await ready_after(world, 10, 70))[0] == "Running"
+    reason, message = await ready_after(world, 10, 70)
+    assert reason == "WorkersFailing"
+    assert QUOTA not in message
 
 
 @pytest.mark.parametrize(
@@ -162,12 +164,21 @@ async def test_a_worker_that_is_done_isnt_missed_when_its_sidecar_fails(world):
     assert (await ready_after(world, 10, 70))[0] == "Running"
 
 
+async def test_an_eviction_that_uses_up_no_retry_is_quoted_only_while_no_worker_runs(world):
+    disrupted = [{"type": "DisruptionTarget", "status": "True"}]
+    put_worker(world, build_exit(world, 137), phase="Failed", reason="Evicted", message="low", conditions=disrupted)
+    assert (await ready_after(world, 10))[0] == "Running"
+    reason, message = await ready_after(world, 70)
+    assert reason == "WorkersNotStarted"
+    assert message.endswith(f"has no pod for 1 worker: Kubernetes terminated pod {POD.name}: Evicted: low")
+
+
 async def test_an_eviction_is_quoted_while_no_worker_runs_and_when_the_replay_fails(world):
     words = "Pod ephemeral local storage usage exceeds the total limit of containers 1"
     put_worker(world, build_exit(world, 137), phase="Failed", reason="Evicted", message=f"{words}. ")
     reason, message = await ready_after(world, 10, 70)
-    assert reason == "WorkersNotStarted"
-    assert message.endswith(f"has no pod for 1 worker: Kubernetes terminated pod {POD.name}: Evicted: {words}")
+    assert reason == "WorkersFailing"
+    assert f"Kubernetes terminated pod {POD.name}: Evicted: {words}" in message
     world.merge(world.job.workers()[0], {"status": {"conditions": [{"type": "Failed", "status": "True"}]}})
     reason, message = await ready_after(world, 10)
     assert reason == "WorkerFailed"

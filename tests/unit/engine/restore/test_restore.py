@@ -511,6 +511,16 @@ async def test_the_status_tells_what_workers_wait_for_in_vain_until_they_advance
 
 
 @story
+async def test_the_status_reports_a_failed_worker_until_it_advances(world):
+    await archive_kafka(world)
+    await lose_everything(world)
+    await advance(world, 2, workers=False)
+    end_pod(world, *world.kubernetes.peek_all("Job"), 1, {"code": "UNEXPECTED", "error": "a bug"})
+    assert (await advance(world, 5, workers=False))["message"].endswith("reported: a bug")
+    assert "a bug" not in (await advance(world))["message"]
+
+
+@story
 async def test_a_restore_without_its_bucket_can_be_abandoned_and_never_begins_again(world):
     await archive_kafka(world)
     lost = await lose_everything(world)

@@ -85,7 +85,7 @@ async def repeat_erasure(world, key, topic="people", passes=12):
     world.put_secret(CLUSTER.namespace, name, {"key": key.decode()})
     world.kubernetes.merge("Secret", CLUSTER.namespace, name, {"type": "sluice.dev/erasure-key"})
     spec = {"clusterRef": reference, "topic": topic, "secretName": name}
-    erasure = world.put("Erasure", name, spec, namespace=CLUSTER.namespace)
+    erasure = world.put("Erasure", name, spec, namespace=CLUSTER.namespace, creationTimestamp=f"{world.now:%FT%TZ}")
     for _ in range(passes):
         await world.settle(erasure)
         if "result" in world.status(erasure):
