@@ -20,7 +20,7 @@ SCHEMA = {
     "required": ["id", "amount"],
     "properties": {"id": {"type": "integer"}, "amount": {"type": "number", "minimum": 0}},
 }
-HERE = ("sales", "sales-invalid", "sales-dlq", "refunds-retry")
+HERE = ("sales", "sales-invalid", "sales-dlq")
 
 
 def sales() -> Iterator[Write]:
@@ -41,13 +41,14 @@ def shop(environment: Environment, solo: KafkaCluster) -> Iterator[Kubectl]:
     space.apply(
         [
             *(objects.topic(name, solo.reference, partitions=PARTITIONS) for name in HERE),
+            objects.topic("refunds-retry", solo.reference, partitions=PARTITIONS, partitioner="Murmur2"),
             objects.topic("sales-v2", solo.reference, partitions=PARTITIONS, schema=schema),
             objects.cluster("other", host=environment.node_address),
             objects.topic("sales-other", other, partitions=PARTITIONS, topicName="sales"),
             objects.user("tester", other),
         ]
     )
-    for name in (*HERE, "sales-v2"):
+    for name in (*HERE, "refunds-retry", "sales-v2"):
         space.wait_ready("topic", name)
     solo.produce("sales", sales())
     yield space
@@ -135,10 +136,8 @@ def test_dead_letters_of_a_connector_are_sent_back_to_their_original_topic(shop:
         )
         return Write(b"customer-%d" % number, b"%d" % number, headers=(("tenant", b"acme"), *why))
 
-    def find_partition(origin: str, read: Read) -> int:
-        if origin == "sales":
-            return int(dict(read.headers)["__connect.errors.partition"] or b"")
-        # Kafka has no topic refunds, so its partition numbers say nothing about the target's.
+    def find_partition(read: Read) -> int:
+        """The keys in one target show its partitioner, and the Topic of the other declares it."""
         return (murmur2(read.key) & 0x7FFFFFFF) % PARTITIONS
 
     solo.produce("sales-dlq", [letter(number, ("sales", "refunds")[number % 2], number % 3) for number in range(60)])
@@ -151,7 +150,7 @@ def test_dead_letters_of_a_connector_are_sent_back_to_their_original_topic(shop:
         back = [read for read in solo.read(target) if ("sluice-replay-job", job.encode()) in read.headers]
         assert sorted((read.partition, read.content) for read in back) == sorted(
             (
-                find_partition(origin, read),
+                find_partition(read),
                 (*read.content[:3], (("tenant", b"acme"), *marks(job, "sales-dlq", read))),
             )
             for read in letters

@@ -86,7 +86,7 @@ async def _plan_hour(store: WatchedStore, since_ms: int, first: int) -> tuple[fl
     operator = ReplayOperator()
     operator.context.archives.open_store = lambda *_: cast("ObjectStore", store)
     operator.context.archives.make_root_key = lambda _: make_root_key()
-    operator.kafka.create_topic("target", PARTITIONS, {})
+    operator.kafka.create_topic("target", PARTITIONS, {"retention.ms": "-1"})
     operator.server.put({"kind": "Secret", "metadata": {"namespace": "shop", "name": "unused"}, "data": {}})
     places = {"storage": {"url": "s3://year/main", "secretName": "unused"}, "encryption": {"secretName": "unused"}}
     operator.put("Archive", "main", {"clusterRef": {"name": "demo"}, "topics": {"all": True}, "keep": "400d", **places})

@@ -77,7 +77,8 @@ async def test_each_clients_partitioner_is_identified_and_a_replay_by_key_repair
 
     await here.settle(await here.apply("Topic", "repaired", {"topicName": target, "partitioner": "FNV1a"}))
     goal = {"topic": target, "partitioning": "ByKey"}
-    job = await here.apply("ReplayJob", "repair", {"source": {"topic": source}, "target": goal})
+    repair = {"source": {"topic": source}, "target": goal, "accept": ["KeysSplit"]}
+    job = await here.apply("ReplayJob", "repair", repair)
     await started(here, job)
     code, summary = await asyncio.to_thread((await pod(here, job, tmp_path, guarded)).run, 0)
     assert code == 0, summary

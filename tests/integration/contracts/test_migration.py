@@ -104,6 +104,8 @@ async def start(world, ends, folder, schema, target, **spec):
     """Apply both Topics and a ReplayJob. Returns its key, and its workers' files."""
     for cluster, end in zip(("demo", "other"), ends, strict=True):
         topic = {"clusterRef": {"name": cluster}, "topicName": end.name, "partitions": 2, "replicas": 1}
+        if cluster == "other" and target.get("partitioning") == "ByKey":
+            topic["partitioner"] = "Murmur2"
         await world.apply("Topic", cluster, topic | {"schema": FOLLOW | schema})
     target = {"clusterRef": {"name": "other"}, "topic": ends[1].name, **target}
     key = await world.apply("ReplayJob", "replay", {"source": {"topic": ends[0].name}, "target": target, **spec})

@@ -55,7 +55,7 @@ async def test_a_time_range_is_frozen_as_offsets(outside: World, kafka: KafkaClu
 async def test_a_dry_run_creates_a_plan_and_copies_nothing(outside: World, kafka: KafkaCluster) -> None:
     source, target = await topics(outside, 1, **{"retention.ms": "86400000", "compression.type": "zstd"})
     await asyncio.to_thread(fill, kafka, source, 100)
-    key = await apply(outside, source, target, dryRun=True)
+    key = await apply(outside, source, target, dryRun=True, accept=["ShortRetention"])
     status = await reach_phase(outside, key, "Planned")
     assert "2013-01-01" in texts_of(status, WarningCode.SHORT_RETENTION)[0]
     assert "zstd" in texts_of(status, WarningCode.RECOMPRESSED)[0]
@@ -82,7 +82,7 @@ async def test_warnings_cover_only_the_range_and_not_the_complete_log(outside: W
     async def warnings(name: str, start: int, end: int) -> str:
         range_ = {"from": {"offset": start}, "to": {"offset": end}}
         spec = {"source": {"topic": source, "range": range_}, "target": {"topic": target}, "dryRun": True}
-        key = await outside.apply("ReplayJob", name, spec)
+        key = await outside.apply("ReplayJob", name, spec | {"accept": ["ShortRetention"]})
         return " ".join((await reach_phase(outside, key, "Planned"))["plan"].get("warnings", ()))
 
     assert "records are dated 2013-01-01" in await warnings("old", 0, 2)
@@ -125,6 +125,8 @@ async def test_targets_that_have_active_producers_or_are_compacted_are_rejected(
         client = producer(kafka, **{"enable.idempotence": True})
         client.produce(target, value=b"now", partition=0)
         client.flush(PATIENCE)
+    else:
+        await asyncio.to_thread(fill, kafka, target, 1, start=1)
     key = await apply(outside, source, target)
     status = await reach_phase(outside, key, "Refused")
     message = next(c["message"] for c in status["conditions"] if c["type"] == "Ready")
@@ -137,6 +139,7 @@ async def test_targets_that_have_active_producers_or_are_compacted_are_rejected(
 async def test_a_compacted_target_under_a_hold_is_rejected(outside: World, kafka: KafkaCluster) -> None:
     source, target = await topics(outside, 1, **{"cleanup.policy": "compact"})
     await asyncio.to_thread(fill, kafka, source, 10)
+    await asyncio.to_thread(fill, kafka, target, 1, start=1)
     await outside.settle(await outside.apply("RetentionHold", "case", {"topics": [target], "reason": "case 1"}))
 
     async def is_held() -> bool:

@@ -306,8 +306,9 @@ def _judge(outcome, run, found, places):
                 )
     outcome.records += sum(map(len, expected.values()))
     outcome.trouble += [f"{run.goal}, {text}" for text in differences(sent, expected)]
-    codes = [warning.code for warning in warnings_of(outcome.plan) if f"of {run.origin} " in warning.text]
-    if is_split and WarningCode.KEYS_SPLIT not in codes:
+    names = f"of {run.origin} ", f"topic {run.goal} "
+    codes = {warning.code for warning in warnings_of(outcome.plan) if any(name in warning.text for name in names)}
+    if is_split and codes.isdisjoint({WarningCode.KEYS_SPLIT, WarningCode.PARTITION_NUMBERS_KEPT}):
         outcome.trouble.append(f"keys aren't where the writers of {run.goal} put them, and the plan doesn't warn")
     if partitioner == "Custom" and WarningCode.KEYS_UNROUTABLE not in codes:
         outcome.trouble.append(f"keys for {run.goal} are unroutable, and the plan doesn't warn")

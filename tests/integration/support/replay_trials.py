@@ -31,6 +31,7 @@ from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.frozen_plan import plan_replay
+from sluice.plan.replay.planning.key_placement import SampledKeys, place_keys
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.worker.assignment import Assignment, KafkaAccess
 from sluice.worker.process import Worker
@@ -152,12 +153,15 @@ class Trials:
             return admin
 
         observed = await _patiently(partial(observe_replay, ReplayClusters(admin, source), job, (), now, {}))
-        planned = plan_replay(job.spec, [replace(observed, declared=declared or DeclaredDelivery())], now)
+        observed = replace(observed, declared=declared or DeclaredDelivery())
+        planned = plan_replay(job.spec, [observed], now)
         if planned.plan is None:
             outcome.trouble.append(f"refused: {planned.refusal}")
             return
+        # Without samples of keys, the plan follows the declarations, and warns where they aren't enough.
+        plan = place_keys(job.spec, planned.plan, [observed], [SampledKeys(None, dict.fromkeys(job.spec.targets))])
         # What workers are told comes out of the ledger.
-        outcome.plan = ReplayPlan.model_validate(planned.plan.manifest())
+        outcome.plan = ReplayPlan.model_validate(plan.manifest())
 
     async def _run_plan(self, admin: KafkaAdmin, job: ReplayJob, outcome: Outcome) -> None:
         case, plan = outcome.case, outcome.plan

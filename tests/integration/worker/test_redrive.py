@@ -48,6 +48,11 @@ async def make(here: World, **partitions: int) -> list[str]:
     return list(names)
 
 
+async def declare_partitioner(here: World, topic: str) -> None:
+    """The Topic of an empty topic with two partitions, whose producers no record shows."""
+    await here.apply("Topic", "keyed", {"topicName": topic, "partitions": 2, "replicas": 1, "partitioner": "Murmur2"})
+
+
 def write(kafka: KafkaCluster, topic: str, letters: Sequence[tuple[bytes | None, bytes | None, Headers]]) -> None:
     """Records in this order, all in one partition, in batches of a few."""
     client = producer(kafka, **{"batch.num.messages": 50})
@@ -92,6 +97,7 @@ async def test_kafka_connect_dead_letters_are_sent_back_to_their_original_topic(
     here: World, guarded: KafkaCluster, tmp_path: Path
 ) -> None:
     dlq, orders, payments, wide = await make(here, dlq=1, orders=3, payments=1, wide=2)
+    await declare_partitioner(here, wide)
     letters = [
         (b"a", b"1", [("own", b"x"), *connect(orders, 2)]),
         (b"b", b"2", connect(payments, 0)),
@@ -176,6 +182,7 @@ async def test_dead_letters_from_a_replay_are_sent_to_that_replays_target(
     here: World, guarded: KafkaCluster, tmp_path: Path
 ) -> None:
     dlq, corrected = await make(here, dlq=1, corrected=2)
+    await declare_partitioner(here, corrected)
     origin = f"{here.namespace}.orders"
     headers = [
         ("own", b"x"),

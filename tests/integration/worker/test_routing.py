@@ -108,6 +108,7 @@ async def test_a_replay_job_routes_records_by_key_and_by_a_partition_map(
     spec = {"source": {"topic": source}, "target": {"topic": wide, "partitioning": "ByKey"}}
     with pytest.raises(InvalidError, match=r"skipPresent can't be used with this target\.partitioning"):
         await here.apply("ReplayJob", "blind", {**spec, "skipPresent": {"by": "Provenance"}})
+    await here.apply("Topic", "wide", {"topicName": wide, "partitions": 5, "replicas": 1, "partitioner": "Murmur2"})
     by_key = await asked("wide", topic=wide, partitioning="ByKey")
     pairs = [{"source": 0, "target": 1}, {"source": 1, "target": 0}]
     by_map = await asked("turned", topic=turned, partitioning="Explicit", partitions=pairs)

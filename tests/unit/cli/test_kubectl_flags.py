@@ -178,7 +178,7 @@ def test_an_invalid_choice_is_reported_without_the_prefix_of_a_library(words: st
     ("command", "fact"),
     [
         *((command, "one JSON object on its own line") for command in ("tail", "get", "search")),
-        ("produce", "retention may delete an old record"),
+        ("produce", "Kafka would delete the record immediately"),
     ],
 )
 def test_the_help_describes_records_in_json(command: str, fact: str) -> None:

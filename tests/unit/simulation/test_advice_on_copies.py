@@ -88,15 +88,15 @@ def test_a_copy_into_a_compacted_topic_skips_superseded_values(simulation, reade
     assert finish(simulation, reader) == ORDERS - Counter([b"order 0"]) + Counter([b"newer"])
 
 
-def test_a_copy_into_a_topic_in_use_is_tried_again_after_the_producers_have_stopped(simulation, reader):
+def test_a_copy_into_a_topic_in_use_is_still_refused_after_the_producers_have_stopped(simulation, reader):
     simulation.kafka.create_topic("found", 2, KEEP)
     transaction = simulation.kafka.begin()
     simulation.kafka.produce("found", 0, NewRecord(b"k", b"live"), transaction=transaction)
     simulation.kafka.commit(transaction)
-    told = reader.run(COPY, exit_code=1)
-    simulation.skip(60 * int(re.search(r"stopped for (\d+) minutes", told)[1]), looks=1)
-    reader.follow(told, "kubectl delete")
-    reader.run(COPY)
+    assert "is being written to" in reader.run(COPY, exit_code=1)
+    simulation.skip(600, looks=1)
+    assert "has newer records" in reader.run(COPY, exit_code=1)
+    reader.repeat_with("--accept-reordering")
     assert finish(simulation, reader) == ORDERS + Counter([b"live"])
 
 

@@ -6,7 +6,7 @@ from harness.simulation.kafka import NewRecord
 from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 from harness.simulation.subjects.contracts.model import list_records
-from harness.simulation.subjects.replays.episodes import KEEP
+from harness.simulation.subjects.replays.episodes import KEEP, apply_topic
 from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
 from sluice.worker.selection.deduplication_hash_table import EntryBudget
@@ -95,7 +95,7 @@ def test_a_new_worker_deletes_a_key_whose_copied_value_is_gone_from_the_source(s
     """Without the header, only the producer shows that the replay has written the key."""
     others = " ".join(f"k{number}=SE" for number in range(20))
     write(shop, f"anna=SE ola=NO {others} anna= ola=")
-    shop.kafka.create_topic("wide", partitions, TABLE)
+    apply_topic(shop, "wide", {"partitions": partitions, "partitioner": "Murmur2", "config": TABLE})
     target = {"topic": "wide", "partitioning": partitioning}
     fields = {"select": BY_HEADER, "headers": {"drop": ["country"]}, "pace": {"recordsPerSecond": 1}}
     start(shop, target=target, **fields)

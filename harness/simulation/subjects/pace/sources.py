@@ -27,6 +27,6 @@ def prepare_backfill(kafka, source, target, way, *, seconds, every):
     """
     kafka.create_topic(source, 1, {"retention.ms": "-1"})
     for age in range(seconds, -1, -every):
-        record = NewRecord(b"key", b"old", build_headers(target, 0, way), kafka.now_ms() - age * 1000)
+        record = NewRecord(None, b"old", build_headers(target, 0, way), kafka.now_ms() - age * 1000)
         kafka.produce(source, 0, *[record] * (5 * every))
     return build_spec(source, target, way) | {"pace": {"original": {}}}

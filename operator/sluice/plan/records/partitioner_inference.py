@@ -57,7 +57,7 @@ class KeySample:
 
     @property
     def candidates(self) -> tuple[Partitioner, ...]:
-        """Those of ``fitting`` that a replay may rely on. A few keys fit some smaller number of partitions by chance."""
+        """Those of ``fitting`` that a replay may rely on. A few keys fit a smaller number of partitions by chance."""
         return self.fitting if self.previous is None or self.is_good_evidence else ()
 
     @property

@@ -21,7 +21,7 @@ from sluice.cli.replay.flag_names import FLAG_OF_SETTING
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import TimeStart
-from sluice.plan.replay.planning.target import explain_refused_target, explain_reordering
+from sluice.plan.replay.planning.target import explain_compacted, explain_refused_target
 from sluice.plan.replay.rewind.new_group_offsets import PartitionBounds, RewindInput, plan_rewind
 from sluice.plan.replay.rewind.plan_status import rewind_status
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
@@ -410,7 +410,7 @@ def test_a_replay_that_the_operator_has_not_checked_yet_is_reported_as_such(oper
 def test_the_refusal_of_a_dry_run_names_the_flags_of_its_remedy(operator: Operator) -> None:
     spec = {"clusterRef": {"name": "demo"}, "source": {"topic": "orders", "range": {}}, "target": {"topic": "copy"}}
     spec["source"]["range"] = {"from": {"at": "Earliest"}, "to": {"at": "Latest"}}
-    why = explain_reordering(ReplayJobSpec.model_validate(spec), "copy", {"cleanup.policy": "compact"}, [])
+    why = explain_compacted(ReplayJobSpec.model_validate(spec), "copy")
     operator.obstacle = ("Refused", "Refused", why)
     result = run(f"{COPY} Earliest --dry-run")
     assert result.exit_code == 1
