@@ -36,7 +36,6 @@ async def completed(world: World, **spec: Any) -> None:
     world.job.apply(uid="0", **spec)
     await world.job.reconcile(2)
     world.traces.at(100, 100, 100)
-    write_records(world, 10, topic="target")
     await world.job.reconcile()
     assert world.job.phase == "Completed"
 
@@ -255,6 +254,7 @@ async def test_that_schemas_changed_since_the_plan_is_still_said_when_the_replay
 
 async def test_the_plan_says_who_has_copied_the_same_under_another_name(world: World) -> None:
     await completed(world)
+    write_records(world, 10, topic="target")
     world.traces.rename("shop/rf/v1/0123")
     await delete(world)
     world.traces.lose_audit()
@@ -277,6 +277,7 @@ async def test_a_dry_run_does_not_warn_of_the_replay_that_it_stands_for(
     world: World, spec: dict[str, Any], name: str, code: str | None
 ) -> None:
     await completed(world)
+    write_records(world, 10, topic="target")
     world.traces.rename("ns/first/v1/0123")
     await delete(world)
     world.traces.lose_audit()

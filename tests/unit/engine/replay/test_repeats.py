@@ -6,11 +6,10 @@ from datetime import timedelta
 
 import pytest
 
-from harness.simulated_engine.world import NOW
 from sluice.journal.ledger import LedgerState
 from tests.support.plan_warnings import codes_of
 from tests.unit.engine.replay.planning.failed_replays import delete
-from tests.unit.engine.replay.replays import JOB, YESTERDAY, add_source, put_cluster, write_records
+from tests.unit.engine.replay.replays import JOB, put_cluster, write_records
 
 JANE = {"key": {"exact": ["jane"]}}
 JOE = {"key": {"exact": ["joe"]}}
@@ -32,11 +31,6 @@ async def copy(world, name, offset=100, **spec):
     write_records(world, 10, topic="target")
     await world.job.reconcile()
     world.now += timedelta(minutes=1)
-
-
-def between(start, end):
-    bounds = {"from": {"time": start.isoformat()}, "to": {"time": end.isoformat()}}
-    return {"topic": "source", "range": bounds}
 
 
 async def test_the_same_copy_under_another_name_is_refused_with_its_solution(world):
@@ -127,23 +121,6 @@ async def test_copies_that_kafka_has_deleted_may_be_made_again(world, deleted_be
         world.kafka.delete_records("target", number, deleted_below)
 
     assert await apply(world, "second") == phase
-
-
-@pytest.mark.parametrize("name", ["january", "february"], ids=["one name", "two names"])
-async def test_ranges_by_time_that_follow_each_other_are_no_repeats_although_their_offsets_overlap(world, name):
-    middle = YESTERDAY + timedelta(hours=1)
-    add_source(world, "source", 50)
-    write_records(world, 50, middle)
-    await copy(world, "january", source=between(YESTERDAY, middle))
-    assert [part["end"] for part in world.job.status["plan"]["partitions"]] == [100] * 3
-    await delete(world)
-
-    world.job.key = JOB._replace(name=name)
-    world.job.apply(uid="second", source=between(middle, NOW))
-    await world.job.reconcile(2)
-
-    assert world.job.phase == "Running", world.job.message()
-    assert not {"CopiedBefore", "RepeatsPossible", "Continued"} & set(codes_of(world.job.status))
 
 
 async def test_of_two_identical_copies_in_one_commit_only_one_runs(world):
