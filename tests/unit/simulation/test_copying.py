@@ -110,7 +110,7 @@ def test_a_filtered_copy_into_a_compacted_topic_writes_the_tombstones_that_the_m
     with story("copying", 1) as simulation:
         selected = (b'{"n": 1}', (("tenant", b"acme"),))
         simulation.kafka.produce("latest", 0, NewRecord(b"there", *selected, 1))
-        tombstones = [NewRecord(key) for key in (b"there", b"new", b"unknown", b"a", b"b", b"customer-7")]
+        tombstones = [NewRecord(key, None) for key in (b"there", b"new", b"unknown", b"a", b"b", b"customer-7")]
         simulation.kafka.produce("orders", 0, NewRecord(b"new", *selected), *tombstones)
         spec = _make_spec({}, target={"topic": "latest"}, ordering="AcceptReordering") | fields
 

@@ -65,7 +65,7 @@ def test_a_resumed_partition_would_commit_the_position_that_it_has_read(scans_ta
         note=RestoreNote(scanned=7),
         handled=HandledOffsets(9, OffsetRanges.between(5, 7)),
     )
-    keys = SimpleNamespace(scans_target=scans_target, own={12})
+    keys = SimpleNamespace(needs_own=scans_target, own={12})
     partition = resume(position, seen_keys=SimpleNamespace(of=lambda *_: keys), sharing=3, redrive=REDRIVE)
     assert partition.as_position() == replace(position, producers=frozenset({11, 12} if scans_target else ()))
     assert (partition.dirty, partition.fetch_offset, partition.reported_note) == (False, 9, position.note)

@@ -40,7 +40,7 @@ def test_a_text_holds_beside_any_expression(where: str) -> None:
     ("selection", "refusal"),
     [
         (SearchSelection(text=""), "--text is empty"),
-        (SearchSelection(text="\udcff"), "isn't UTF-8"),
+        (SearchSelection(text="\udcff"), "isn't valid UTF-8"),
         (SearchSelection(keys=["\udcff"]), "--key isn't valid UTF-8"),
         (SearchSelection(key_prefixes=[""]), "--key-prefix is empty"),
         (SearchSelection(headers=["=a"]), "--header has no name"),
