@@ -92,6 +92,7 @@ class PruningTool(Subject):
         simulation = self.simulation
         tool = simulation.tool
         old = self._create()
+        simulation.kafka.add_acl("checkout", "Write", "Topic", old.topic.name)  # or no window would deny writes
         if is_consuming:
             simulation.kafka.join(old.group.name, old.topic.name)
         self._prune_and_wait(old, deaths[0])

@@ -30,7 +30,7 @@ from sluice.engine.topic.deletion_window_minimum_retention import (
     find_inherited_minimum_retentions,
     with_restored_status,
 )
-from sluice.engine.topic.implied_windows import find_awaited_namespace, needs_window
+from sluice.engine.topic.implied_windows import find_awaited_namespace, find_implied_windows
 from sluice.journal.audit_entries import AuditEntry
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.partition_ends import group_answers_by_topic
@@ -46,7 +46,7 @@ from sluice.plan.topic.adoption import has_open_creation, topic_origin
 from sluice.plan.topic.changes import is_reserved, kafka_name
 from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, describe_used_topic, explain_kept_topic
 from sluice.plan.topic.requesters import deleter_of
-from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, implies_window, window_of
+from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, window_of
 from sluice.plan.window.lookup import DeletionWindows, find_open_window
 from sluice.plan.window.minimum_retention import minimum_retentions_of
 
@@ -112,6 +112,8 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
 
     held_by_acl = await read_held_topics(admin) if owned else set()
     reasons_to_keep, check_errors = await _find_used_topics(context, admin, owned, described.found)
+    # An implied window only ever replaces a deletion, and never a reason to keep a topic.
+    implied = await find_implied_windows(context, cluster, admin, owned, described.found)
     # The Topics and the holds may have changed during these requests, so they are checked last.
     errors |= await confirm_unchanged(context, owned)
     unchanged = [topic for topic in owned if topic.key not in errors]
@@ -125,11 +127,8 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
             _warn_of_kept_topic(context, topic, reasons_to_keep[topic.key], described.found[kafka_name(topic)])
         else:
             to_delete.append(topic)
-    to_delete, window_errors = await _open_implied_windows(context, cluster, admin, to_delete, described.found)
-    errors |= window_errors
-    failures = await _delete_in_kafka(admin, to_delete, described.found)
+    deleted, failures = await _delete_or_postpone(context, cluster, admin, to_delete, described.found, implied)
 
-    deleted = [topic for topic in to_delete if topic.key not in failures]
     already_gone = [
         topic for topic in unclaimed if kafka_name(topic) not in described.found and topic.key not in errors
     ]
@@ -188,34 +187,27 @@ def _split_by_holds(
     return free, held
 
 
-async def _open_implied_windows(
+async def _delete_or_postpone(
     context: Context,
     cluster: Cluster,
     admin: KafkaAdmin,
     topics: Sequence[Topic],
     described: Mapping[str, TopicDescription],
+    implied: Mapping[Key, str | Exception],
 ) -> tuple[list[Topic], Errors]:
-    """Create DeletedTopics for the topics with records that Argo CD has pruned. Return the other Topics, and errors.
-
-    This comes last, so that a window only ever replaces a deletion, and never a reason to keep a topic.
-    """
-    tracked = [topic for topic in topics if implies_window(topic, cluster.spec)]
-    if not tracked:
-        return list(topics), {}
-    postponed = set[Key]()
+    """Delete these topics, or open their ``implied`` windows. Returns the Topics of deleted topics, and errors."""
+    to_delete = [topic for topic in topics if topic.key not in implied]
+    failures = await _delete_in_kafka(admin, to_delete, described)
 
     async def open_window(topic: Topic) -> None:
-        description = described[kafka_name(topic)]
-        awaited = await find_awaited_namespace(context, cluster, topic)
-        if awaited is not None and await needs_window(context, cluster, admin, description):
-            with_id = _with_topic_id(topic, description)
-            await _create_deleted_topic(
-                context, cluster.key, cluster.spec, with_id, [], retained=False, awaited=awaited
-            )
-            postponed.add(topic.key)
+        awaited = implied[topic.key]
+        if isinstance(awaited, Exception):
+            raise awaited
+        with_id = _with_topic_id(topic, described[kafka_name(topic)])
+        await _create_deleted_topic(context, cluster.key, cluster.spec, with_id, [], retained=False, awaited=awaited)
 
-    errors = await collect_errors(tracked, open_window)
-    return [topic for topic in topics if topic.key not in postponed and topic.key not in errors], errors
+    failures |= await collect_errors([topic for topic in topics if topic.key in implied], open_window)
+    return [topic for topic in to_delete if topic.key not in failures], failures
 
 
 async def _delete_in_kafka(

@@ -1,10 +1,11 @@
 """The deletion window that Argo CD implies, for a topic that would otherwise be deleted now."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from sluice.api.capabilities import Capability
-from sluice.api.objects import Cluster, Topic
+from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
+from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.deletion_grace import read_namespace_uid
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
@@ -13,6 +14,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.feature_support import require_support
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.topic.changes import kafka_name
 from sluice.plan.window.deleted_topic import implies_window
 from sluice.plan.window.messages import describe_impossible_window
 from sluice.plan.window.write_block_and_settings import NO_DELETION
@@ -23,7 +25,27 @@ async def find_awaited_namespace(context: Context, cluster: Cluster, topic: Topi
     return await read_namespace_uid(context, topic.namespace) if implies_window(topic, cluster.spec) else None
 
 
-async def needs_window(context: Context, cluster: Cluster, admin: KafkaAdmin, topic: TopicDescription) -> bool:
+async def find_implied_windows(
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    topics: Sequence[Topic],
+    described: Mapping[str, TopicDescription],
+) -> dict[Key, str | Exception]:
+    """The deleted Topics whose topics must not be deleted now, each with its awaited namespace, or with an error."""
+
+    async def find(topic: Topic) -> str | None:
+        awaited = await find_awaited_namespace(context, cluster, topic)
+        return (
+            awaited if awaited and await _needs_window(context, cluster, admin, described[kafka_name(topic)]) else None
+        )
+
+    tracked = [topic for topic in topics if implies_window(topic, cluster.spec)]
+    answers = zip(tracked, await call_each(tracked, find), strict=True)
+    return {topic.key: answer for topic, answer in answers if answer is not None}
+
+
+async def _needs_window(context: Context, cluster: Cluster, admin: KafkaAdmin, topic: TopicDescription) -> bool:
     """Whether a topic has records. A partition that doesn't report its offsets may have some.
 
     Raises:
