@@ -689,8 +689,8 @@ spec:
                     description: What happens if retention deletes records of the range before they are copied. With `Fail`,
                       the replay fails and reports the missing offsets. With `Skip`, it continues with the remaining records,
                       and counts the missing offsets in `progress.expired`. To continue a failed replay, delete it and apply
-                      it again with `Skip`. With `archive`, `Fail` also refuses the replay if part of the range is missing
-                      from the archive.
+                      it again with `Skip`. `Fail` also refuses a Copy if Kafka has already deleted the start of the range,
+                      or if part of the range is missing from its `archive`.
                     enum: &id007
                     - Fail
                     - Skip
@@ -828,8 +828,8 @@ spec:
                     description: How schemas are handled. `Keep` copies keys and values unchanged. `Translate` replaces each
                       schema id with the id of the same schema in the target's Topic. `Migrate` converts each value to the
                       current version of the target's schema. `validation.onInvalid` determines what happens to records that
-                      can't be converted. By default, records are copied unchanged, with a warning if the target may use a
-                      different registry.
+                      can't be converted. By default, records are copied unchanged, and the replay is refused if the target's
+                      consumers would misread them.
                     enum:
                     - Keep
                     - Translate
@@ -1421,6 +1421,14 @@ spec:
                   - EndNotReached
                   - OtherTopicUnread
                   - TombstonesMissing
+                  - CopiedBefore
+                  - CopiedBeforeRestore
+                  - UnknownCopies
+                  - FieldsDropped
+                  - ValuesUnconverted
+                  - SchemaIdsUnchanged
+                  - ShortRetention
+                  - KeysSplit
                   type: string
                 maxItems: 32
                 minItems: 1
@@ -2331,7 +2339,7 @@ spec:
                           type: integer
                           description: Offset at which the replay stops reading, if the range has an end time. All records
                             that Sluice sampled after this offset are newer than the end time. Omitted if no record of the
-                            range can come after `end`. To read the whole partition, set `source.range.readToEnd`.
+                            range can come after `end`. To read the whole partition, set `source.range.readToEnd` to true.
                           format: int64
                       required:
                       - partition

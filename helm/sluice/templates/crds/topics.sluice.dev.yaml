@@ -332,9 +332,8 @@ spec:
                       message: subject may have only letters, digits and the characters "." "_" "-" "/"
                   compatibility:
                     description: 'Changes of `definition` that are allowed. `Backward`: the new version can read old records.
-                      `Forward`: earlier versions can read new records. `Full`: both. `None`: any change. Default: `Backward`
-                      with `versions` or `registry`; without these, a breaking change only causes a warning. With `registry:
-                      Register`, Sluice sets the subject''s level if this field is set.'
+                      `Forward`: earlier versions can read new records. `Full`: both. `None`: any change. Default: `Backward`.
+                      With `registry: Register`, Sluice sets the subject''s level if this field is set.'
                     enum:
                     - Backward
                     - Forward
