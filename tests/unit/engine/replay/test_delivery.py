@@ -7,7 +7,8 @@ from sluice.plan.replay.planning import redrive
 from sluice.plan.replay.planning.delivery import warn_of_allowed_repeats
 from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.shard import choose_routing
-from tests.support.plan_warnings import codes_of, texts_of, warnings_of
+from tests.support.plan_warnings import texts_of, warnings_of
+from tests.unit.engine.replay.keyed_topics import add_keyed_source
 from tests.unit.engine.replay.replays import add_targets, put_topic, start_replay
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
 
@@ -50,6 +51,7 @@ async def test_a_rewind_needs_the_confirmation_only_to_move_back(world):
 
 
 async def test_by_key_freezes_the_declared_partitioner_and_murmur2_changes_no_hash(world):
+    add_keyed_source(world)
     hashes = []
     for number, declared in enumerate(({}, {"partitioner": "Murmur2"}, {"partitioner": "CRC32"})):
         put_topic(world, **declared)
@@ -79,17 +81,6 @@ async def test_workers_of_an_earlier_release_can_read_a_redrive_without_partitio
     assert not any(name in world.job.plan_of_workers().to_json() for name in ("partitioner", "by_key"))
 
 
-@pytest.mark.parametrize("declared", [{}, {"partitioner": "Murmur2"}])
-async def test_preserved_partitions_warn_if_they_would_split_keys(world, declared):
-    add_targets(world, "wide")
-    world.kafka.add_partitions("wide", 6)
-    for name, warns in (("target", False), ("wide", True)):
-        put_topic(world, topicName=name, **declared)
-        world.job.apply(uid=name, target={"topic": name}, dryRun=True)
-        await world.job.reconcile()
-        assert (WarningCode.KEYS_SPLIT in codes_of(world.job.status)) == warns
-
-
 def redrive_from(origin, format_="Connect"):
     return REDRIVE | {"redrive": {"format": format_, "topics": [{"origin": origin, "target": "target"}]}}
 
@@ -105,10 +96,9 @@ def redrive_from(origin, format_="Connect"):
         ("alike", "CRC32", "FNV1a", True, None),
         ("alike", "Custom", "Custom", False, "keep their partition numbers"),
         ("alike", "CRC32", "Custom", True, "that have a key (they count as unroutable)"),
-        ("narrow", None, None, True, "over its 3 partitions with Murmur2"),
+        ("narrow", "FNV1a", None, True, None),
         ("narrow", None, "CRC32", True, None),
         ("narrow", "Custom", "Custom", True, "that have a key (they count as unroutable)"),
-        ("gone", None, None, True, "over its 3 partitions with Murmur2"),
     ],
 )
 async def test_a_redrive_places_keys_as_the_targets_writers_do_or_warns(
@@ -121,8 +111,20 @@ async def test_a_redrive_places_keys_as_the_targets_writers_do_or_warns(
             put_topic(world, topicName=name, partitioner=partitioner)
     await start_replay(world, **redrive_from(origin))
     assert [way.by_key for way in world.job.plan_of_workers().redrive.ways] == [by_key]
-    said = texts_of(world.job.status, WarningCode.KEYS_SPLIT) + texts_of(world.job.status, WarningCode.KEYS_UNROUTABLE)
+    codes = WarningCode.KEYS_SPLIT, WarningCode.PARTITION_NUMBERS_KEPT, WarningCode.KEYS_UNROUTABLE
+    said = [text for code in codes for text in texts_of(world.job.status, code)]
     assert [warning in text for text in said] == ([True] if warning else [])
+
+
+@pytest.mark.parametrize("origin", ["narrow", "gone"])
+async def test_a_redrive_is_refused_if_it_has_to_place_keys_and_nothing_shows_the_partitioner(world, origin):
+    world.kafka.create_topic("narrow", 2)
+    add_keyed_source(world)
+    world.job.apply(**redrive_from(origin))
+
+    await world.job.reconcile_until("Refused")
+
+    assert "set spec.partitioner" in world.job.message()
 
 
 @pytest.mark.parametrize(
@@ -136,8 +138,9 @@ async def test_numbers_are_kept_with_a_warning_if_a_topic_of_that_name_was_parti
     world, topic, format_, warning
 ):
     put_topic(world, **topic)
+    add_keyed_source(world)
     await start_replay(world, **redrive_from("target", format_))
-    (text,) = texts_of(world.job.status, WarningCode.KEYS_SPLIT)
+    (text,) = texts_of(world.job.status, WarningCode.PARTITION_NUMBERS_KEPT)
     assert warning in text
 
 

@@ -14,6 +14,7 @@ from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.worker.assignment import Partitioning
+from tests.unit.engine.replay.keyed_topics import add_keyed_source
 from tests.unit.engine.replay.planning.failed_replays import (
     FAILS,
     SAID,
@@ -85,6 +86,7 @@ async def test_of_several_topics_each_goes_on_where_it_was(world: World) -> None
 
 async def test_keys_stay_with_their_partitions_though_the_target_has_more_by_now(world: World) -> None:
     by_key = {"target": {"topic": "target", "partitioning": "ByKey"}}
+    add_keyed_source(world, 600)
     await leave_failed_replay(world, 60, 100, 10, **by_key)
     world.kafka.add_partitions("target", 12)
     world.job.apply(uid="1", **SKIPS, **by_key)

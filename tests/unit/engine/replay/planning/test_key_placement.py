@@ -1,28 +1,18 @@
 """A replay puts keys where the target's producers do, or is refused."""
 
-from collections import defaultdict
 from datetime import timedelta
 
 import pytest
 
 from harness.simulated_engine.world import NOW
 from sluice.plan.times import format_time
+from tests.unit.engine.replay.keyed_topics import KEYS, write_keys
 from tests.unit.engine.replay.replays import LOGIN, YESTERDAY, deny_operator, put_cluster, put_topic, write_records
 from tests.unit.engine.topic.keyed_logs import HASHES
 
-KEYS = [b"customer-%d" % number for number in range(60)]
 EARLIER = YESTERDAY - timedelta(hours=1)
 BY_KEY = {"source": {"topic": "old"}, "target": {"topic": "new", "partitioning": "ByKey"}}
 PRESERVE = {"source": {"topic": "old"}, "target": {"topic": "new"}}
-
-
-def write_keys(world, topic, partitioner, keys=KEYS, time=YESTERDAY):
-    count = len(world.kafka.topics[topic].partitions)
-    by_partition = defaultdict(list)
-    for key in keys:
-        by_partition[HASHES[partitioner](key) % count].append((key, b"{}"))
-    for partition, records in by_partition.items():
-        write_records(world, records, time, topic, [partition])
 
 
 def add_topics(world, old, new):

@@ -42,7 +42,7 @@ def delete_past_first_segment(world: World) -> None:
 
 
 async def plan_copy(world: World, **source: Any) -> dict[str, Any]:
-    world.job.apply(source={"topic": "history", **source}, target={"topic": "week"})
+    world.job.apply(source={"topic": "history", **source}, target={"topic": "week"}, dryRun=True)
     await world.job.reconcile(2)
     return world.job.status["plan"]
 

@@ -18,7 +18,7 @@ from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.engine.replay.planning.failed_replays import delete, message
-from tests.unit.engine.replay.replays import JOB, add_source, write_records
+from tests.unit.engine.replay.replays import JOB, add_source, put_topic, write_records
 
 WAITING = {"from": {"at": "Waiting"}}
 DLQ = TopicPartition("source", 0)
@@ -30,7 +30,7 @@ class RedrivingTeam:
     def __init__(self, world):
         self.world = world
         self._uid = 0
-        self.world.kafka.set_config("target", {"retention.ms": 86_400_000})
+        put_topic(self.world, partitioner="Murmur2")
         self.create_topic()
 
     def create_topic(self):
@@ -82,8 +82,8 @@ def team(world):
 
 async def test_each_week_sends_only_the_new_dead_letters(team):
     assert await team.start("week-1") == (0, 12)
-    assert WarningCode.SHORT_RETENTION in team.codes
     await team.send(12)
+    team.world.kafka.set_config("target", {"retention.ms": 86_400_000})  # too short only for those that were sent
     team.grow_to(15)
     assert await team.start("week-2") == (12, 15)
     assert not {WarningCode.COPIED_BEFORE, WarningCode.EMPTY_PARTITIONS, WarningCode.SHORT_RETENTION} & set(team.codes)

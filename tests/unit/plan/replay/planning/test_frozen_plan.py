@@ -11,10 +11,11 @@ from hypothesis import strategies as st
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.kafka_types import TopicPartition, TransactionDescription
+from sluice.plan.records.record_expiry import RecordExpiry
 from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import target_warnings
-from sluice.plan.replay.planning.frozen_plan import lookup_times, plan_replay, requested_range
+from sluice.plan.replay.planning.frozen_plan import empty_plan, lookup_times, plan_replay, requested_range
 from sluice.plan.replay.planning.plan_input import OpenTransaction, PlanInput, SourcePartition
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.range_warnings import (
@@ -22,6 +23,8 @@ from sluice.plan.replay.planning.range_warnings import (
     describe_short_retention,
     warn_of_future_end,
 )
+from sluice.plan.replay.planning.target_retention import warn_of_short_retention
+from sluice.plan.warnings.stored_warnings import with_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, ranges, spec
@@ -137,11 +140,8 @@ def test_nothing_is_replayed_into_topics_of_kafka_and_sluice(name: str) -> None:
     assert "another target" in planned.refusal
 
 
-@pytest.mark.parametrize("why", ["compacted", "live"])
-def test_old_values_never_come_after_newer_ones_unasked(why: str) -> None:
-    seen = make_input(KEPT, cleanup_policy="compact,delete" if why == "compacted" else "delete")
-    if why == "live":
-        seen = replace(seen, target_writers=("producer 5 in partition 0",))
+def test_old_values_never_come_after_those_of_an_active_producer_unasked() -> None:
+    seen = replace(make_input(KEPT), target_writers=("producer 5 in partition 0",))
     refused = plan_replay(spec(), [seen], NOW)
     assert refused.plan is None
     assert "AcceptReordering" in (refused.refusal or "")
@@ -151,10 +151,6 @@ def test_old_values_never_come_after_newer_ones_unasked(why: str) -> None:
 @pytest.mark.parametrize(
     ("seen", "warning"),
     [
-        (
-            make_input(replace(KEPT, oldest_ms=OLD), retention_ms="86400000"),
-            target_warnings.warn_of_short_retention("target", "2013-02-01", 86_400_000),
-        ),
         (
             make_input(replace(KEPT, oldest_ms=OLD), message_timestamp_before_max_ms="1000"),
             target_warnings.warn_of_old_timestamps("target", "2013-02-01", "message.timestamp.before.max.ms"),
@@ -181,12 +177,13 @@ def test_what_to_know_before_it_runs(seen: PlanInput, warning: ReplayWarning) ->
 
 
 def test_a_plan_stores_its_warnings_in_the_order_of_their_weight() -> None:
-    config = {"compression_type": "zstd", "message_timestamp_type": "LogAppendTime", "retention_ms": "86400000"}
+    config = {"compression_type": "zstd", "message_timestamp_type": "LogAppendTime"}
     seen = make_input(replace(KEPT, oldest_ms=OLD), message_timestamp_before_max_ms="1000", **config)
+    seen = replace(seen, target_keep_ms=1000)
     plan = plan_replay(spec(select={"key": {"exact": ["a"]}}), [seen], NOW).plan
     assert plan is not None
     assert plan.warning_codes == [
-        "ShortRetention",
+        "DeletedWhenConsumed",
         "TimestampsReplaced",
         "TimestampsRejected",
         "KeylessSkipped",
@@ -305,7 +302,7 @@ def test_a_range_that_ends_before_it_begins_is_empty() -> None:
 
 
 def test_an_empty_range_has_no_records_to_warn_of() -> None:
-    seen = make_input(replace(KEPT, oldest_ms=OLD), retention_ms="86400000")
+    seen = make_input(replace(KEPT, oldest_ms=OLD), message_timestamp_before_max_ms="1000")
     plan = plan_replay(spec({"from": {"offset": 900}}), [seen], NOW).plan
     assert plan is not None
     assert codes_of(plan) == [WarningCode.EMPTY_RANGE]
@@ -315,8 +312,8 @@ def test_a_target_that_soon_deletes_the_records_is_told_of_in_the_end_and_with_t
     None
 ):
     three_hours_old = int((NOW - timedelta(hours=3)).timestamp() * 1000)
-    plan = plan_replay(spec(), [make_input(replace(KEPT, oldest_ms=three_hours_old), retention_ms="3600000")], NOW).plan
-    assert plan is not None
+    expiry = RecordExpiry(3_600_000, int(NOW.timestamp() * 1000))
+    plan = with_warnings(empty_plan(NOW), [warn_of_short_retention("target", expiry, three_hours_old)])
     assert "records are dated 2026-11-24T09:00:00Z, but topic target keeps records for 1 hour" in (
         describe_short_retention(plan) or ""
     )

@@ -71,8 +71,8 @@ def test_a_topic_may_have_a_range_of_its_own() -> None:
 
 
 def test_what_is_refused_or_to_be_known_of_one_topic_is_so_of_the_replay() -> None:
-    fine, compacted = seen("orders", KEPT), seen("payments", KEPT, cleanup_policy="compact")
-    assert "topic payments-copy is compacted" in (plan_replay(several(), [fine, compacted], NOW).refusal or "")
+    fine, live = seen("orders", KEPT), replace(seen("payments", KEPT), target_writers=("producer 7",))
+    assert "topic payments-copy is being written to" in (plan_replay(several(), [fine, live], NOW).refusal or "")
     leaving = replace(fine, boundary=RegionBoundary(("eu",), "it would leave"))
     assert plan_replay(several(), [leaving, seen("payments", KEPT)], NOW).refusal == "it would leave"
     behind = several(range_={"from": {"offset": 5}})

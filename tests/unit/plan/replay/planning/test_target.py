@@ -41,7 +41,7 @@ def test_keys_choose_among_the_partitions_that_the_target_had_at_planning() -> N
     assert seven is not None
     assert (three.target_partitions, seven.target_partitions) == (3, 7)
     assert three.hash != seven.hash
-    assert warnings_of(three) == [warn_of_distribution_by_key("target", 3, None)]
+    assert warnings_of(three) == [warn_of_distribution_by_key("target", 3)]
 
 
 @pytest.mark.parametrize("target", [to(**BY_KEY), to(partitioning="Explicit", partition=0), explicit((0, 1), (1, 0))])
