@@ -83,13 +83,14 @@ def test_a_copy_into_a_compacted_topic_skips_superseded_values(simulation, reade
     simulation.kafka.create_topic("found", 2, COMPACTED)
     simulation.wait(1)
     simulation.kafka.produce("found", 0, NewRecord(b"0", b"newer"))
-    reader.follow(reader.run(COPY, exit_code=1), "kubectl delete")
+    reader.run(COPY, exit_code=1)
     reader.repeat_with("--skip-superseded")
     assert finish(simulation, reader) == ORDERS - Counter([b"order 0"]) + Counter([b"newer"])
 
 
 def test_a_copy_into_a_topic_in_use_is_still_refused_after_the_producers_have_stopped(simulation, reader):
     simulation.kafka.create_topic("found", 2, KEEP)
+    simulation.wait(1)
     transaction = simulation.kafka.begin()
     simulation.kafka.produce("found", 0, NewRecord(b"k", b"live"), transaction=transaction)
     simulation.kafka.commit(transaction)

@@ -342,7 +342,7 @@ async def test_scans_follow_the_fencing_and_nothing_is_copied_after_an_interrupt
 
 @in_virtual_time
 async def test_a_position_lists_the_producer_so_that_deduplication_knows_its_own_records(target):
-    keys = AsyncMock(of=lambda *_: SimpleNamespace(scans_target=True, own=set()))
+    keys = AsyncMock(of=lambda *_: SimpleNamespace(scans_target=True, needs_own=True, own=set()))
     running = await start(target, seen_keys=keys)
     queue(running.session.partitions[0])
     await running.wait_until(4)
