@@ -59,3 +59,11 @@ def test_one_that_has_begun_names_the_request_that_its_kafka_lacks_later():
         ready = simulation.get_condition(Key("Erasure", "shop", "request-0"))
         assert ready["reason"] == "KafkaRefused"
         assert "Fetch only up to version 11" in ready["message"]
+
+
+@pytest.mark.parametrize(("key_id", "phase"), [(7, "Refused"), (8, "Compacting")])
+def test_a_key_with_several_schema_ids_is_erased_only_if_the_command_declares_them(key_id, phase):
+    with story("contracts", 3) as simulation:
+        simulation.customers.erase(customer="ann", key_id=key_id, then=3)
+
+        assert simulation.get_status(Key("Erasure", "shop", "request-0"))["phase"] == phase

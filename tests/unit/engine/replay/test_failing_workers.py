@@ -35,6 +35,11 @@ async def reconcile_later(world):
     return world.condition(JOB)[1]
 
 
+async def list_warnings(world):
+    events = await world.flush_events()
+    return [one["note"] for one in events if (one["type"], one["reason"]) == ("Warning", "WorkersFailing")]
+
+
 def advance_worker(world, worker):
     shards = world.resource(JOB).status.plan.shards
     world.traces.at(*(10 if shard == worker else 0 for _, shard in sorted(shards.items())))
@@ -47,7 +52,7 @@ async def test_the_first_failure_is_in_the_condition_in_an_event_and_in_the_doct
 
     assert reason == "WorkersFailing"
     assert "Pod first-0 ran out of memory (OOMKilled): increase spec.template" in world.message(JOB)
-    assert ("Warning", "WorkersFailing", world.message(JOB)) in world.events
+    assert await list_warnings(world) == [world.message(JOB)]
     assert [one.severity for one in diagnose_object(world.get(JOB), world.now)] == [Severity.ERROR]
 
 
@@ -59,7 +64,7 @@ async def test_each_failure_has_one_event(world):
 
     await reconcile_later(world)
 
-    assert world.reasons.count("WorkersFailing") == 2
+    assert len(await list_warnings(world)) == 2
 
 
 @pytest.mark.parametrize(("worker", "expected"), [(0, "Running"), (1, "WorkersFailing")])
