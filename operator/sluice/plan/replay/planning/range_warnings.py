@@ -386,10 +386,12 @@ def _find_times_as_offsets(
 @warning_sentence(WarningCode.OFFSET_LOOKS_LIKE_TIME)
 def warn_of_time_as_offset(bound: str, offset: int, time: datetime) -> str:
     """The offset of the ``bound`` (from or to) doesn't exist, and would be a plausible time."""
-    effect = "copies nothing" if bound == "from" else "copies up to the newest record"
+    effect, field = "copies nothing", "spec.source.range.from.time"
+    if bound == "to":
+        effect, field = "copies up to the newest record", "spec.source.range.to.time"
     return (
-        f"there is no offset {offset} yet, so the replay {effect}. If you meant a time, set "
-        f"spec.source.range.{bound}.time to {format_rfc3339(time)}"
+        f"there is no offset {offset} yet, so the replay {effect}. If you meant a time, set {field} to "
+        f"{format_rfc3339(time)}"
     )
 
 
