@@ -20,7 +20,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import Ordering
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of, positions_of
-from sluice.engine.replay.planning.repeats import warn_of_repeats
+from sluice.engine.replay.planning.repeats import warn_of_other_copies
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.earlier_replays import (
     EarlierRun,
@@ -103,7 +103,7 @@ async def subtract_earlier_copies(
         return remainder
     if skips_by_provenance(job.spec) and (why := await _check_marks(context, admin, job, remainder.plan)) is not None:
         return PlanResult(None, why)
-    repeats = await warn_of_repeats(context, admin, job, remainder.plan)
+    repeats = await warn_of_other_copies(context, admin, job, remainder.plan)
     return replace(remainder, plan=add_warnings(remainder.plan, repeats))
 
 

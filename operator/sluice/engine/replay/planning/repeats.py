@@ -30,10 +30,12 @@ from sluice.plan.replay.planning.target import destination_cluster, is_cross_clu
 from sluice.plan.replay.recreated_topics import skips_by_provenance, written_topic_ids
 from sluice.plan.restore.replays_with_old_offsets import list_restored_sources, move_to_restored_sources
 from sluice.plan.restored_topics import NOT_RESTORED, RestoredTopics
-from sluice.plan.warnings.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 
 
-async def warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> list[ReplayWarning]:
+async def warn_of_other_copies(
+    context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan
+) -> list[ReplayWarning]:
     """Warn of the other replays that copy some of a new plan's records to the same targets."""
     real_name = job.annotations.get(DRY_RUN_OF) if job.spec.dry_run else None
     key = ledger_key(job.namespace, real_name or job.name, job.spec)
@@ -57,7 +59,7 @@ async def check_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, ent
         positions,
     )
     # The other risks are about restores and upgrades, which happened before the plan was judged.
-    return explain_refusal(job.spec, [], (warning for warning in warnings if warning.code == Risk.COPIED_BEFORE.value))
+    return explain_refusal(job.spec, [], (warning for warning in warnings if warning.code is WarningCode.COPIED_BEFORE))
 
 
 async def hide_own_filter(context: Context, job: ReplayJob, rival: Selection | None = None) -> FilterSummary:
@@ -125,7 +127,8 @@ class _RepeatSearch:
         names = list_restored_sources(self._job.spec, entry.plan, self._plan, restored)
         if not names:
             return entry, ()
-        return replace(entry, plan=move_to_restored_sources(entry.plan, self._plan, restored), restored=True), (*names,)
+        moved = move_to_restored_sources(entry.plan, self._plan, restored)
+        return replace(entry, plan=moved, restored=True), tuple(names)
 
     async def _read_progress(self, known: KnownReplay) -> EarlierReplay:
         is_own = is_same_run(self._key, known.entry.key)
