@@ -386,13 +386,10 @@ def _find_times_as_offsets(
 @warning_sentence(WarningCode.OFFSET_LOOKS_LIKE_TIME)
 def warn_of_time_as_offset(bound: str, offset: int, time: datetime) -> str:
     """The offset of the ``bound`` (from or to) doesn't exist, and would be a plausible time."""
-    effect, field = "copies nothing", "spec.source.range.from.time"
+    rest = "copies nothing. If you meant a time, set spec.source.range.from.time"
     if bound == "to":
-        effect, field = "copies up to the newest record", "spec.source.range.to.time"
-    return (
-        f"there is no offset {offset} yet, so the replay {effect}. If you meant a time, set {field} to "
-        f"{format_rfc3339(time)}"
-    )
+        rest = "copies up to the newest record. If you meant a time, set spec.source.range.to.time"
+    return f"there is no offset {offset} yet, so the replay {rest} to {format_rfc3339(time)}"
 
 
 def _warn_of_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
