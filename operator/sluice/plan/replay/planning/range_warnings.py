@@ -357,7 +357,8 @@ def warn_of_empty_partitions(partitions: Sequence[int]) -> str:
 
 
 def _begins_undated(partition: SourcePartition) -> bool:
-    return partition.first_ms is not None and partition.first_ms < 0
+    # A batch that compaction has emptied has no first timestamp either.
+    return partition.has_undated and partition.first_ms is not None and partition.first_ms < 0
 
 
 def _guess_seconds(first_ms: int | None) -> str:

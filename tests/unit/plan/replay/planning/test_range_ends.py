@@ -96,3 +96,9 @@ def test_a_start_by_time_is_refused_where_records_have_no_timestamp(partition, c
 
     assert "the range by offsets" in planned.refusal
     assert f"spec.accept: [{code}]" in planned.refusal
+
+
+def test_a_first_batch_that_compaction_has_emptied_is_not_taken_for_undated_records():
+    planned = judge({"from": {"ago": "1h"}}, replace(KEPT, from_time=None, first_ms=-1))
+
+    assert codes_of(planned.plan) == [WarningCode.EMPTY_RANGE]
