@@ -4,6 +4,7 @@ from harness.simulation.subjects import archives
 from harness.simulation.subjects.access import ACCESS
 from harness.simulation.subjects.ages import AGES, DAYS
 from harness.simulation.subjects.applications import APPLICATIONS
+from harness.simulation.subjects.careless import CARELESS
 from harness.simulation.subjects.cluster import ExternalCluster
 from harness.simulation.subjects.consumed_records import ConsumedRecords
 from harness.simulation.subjects.consumers import Consumers
@@ -110,6 +111,7 @@ THEMES = {
     "renames": RENAMES,
     "renamed_logins": RENAMED_LOGINS,
     "triage": TRIAGE,
+    "careless": (ExternalCluster, ReplayWorkers, *CARELESS),
 }
 LENGTHS = {
     "access": 3,
@@ -136,6 +138,7 @@ LENGTHS = {
     "standby": 14,
     "applications": 8,
     "triage": 10,
+    "careless": 3,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 _SHARES = {
@@ -153,6 +156,7 @@ _SHARES = {
     "renames": 2,
     "renamed_logins": 2,
     "triage": 2,
+    "careless": 4,
 }
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 

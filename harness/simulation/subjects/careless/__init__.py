@@ -1,0 +1,21 @@
+"""A user who writes the smallest manifests of Copies, sets no safety option, and ignores every warning.
+
+A replay that completes without ``accept`` must have lost, repeated, misplaced and altered nothing, also after Kafka's
+next retention check. Only these effects, which somebody has requested or configured, aren't harms:
+
+- A record is outside of the range, doesn't match the filter, or belongs to an aborted transaction.
+- Compaction has removed a record from the source, or a copy from the target.
+- The user has chosen no start, and a record was deleted before the request or is past the source's own retention.
+- A new ``runId`` repeats the replay of the same name.
+- Two different filters both select a record, and only its content shows that.
+- A key is in two partitions of a source that grew, and a target with the same layout mirrors that.
+- The target has ``LogAppendTime``, and replaces the timestamps.
+
+``situations.py`` draws a situation, ``topics.py`` and ``values.py`` create it, and ``requests.py`` has what the user
+asks for. ``harms.py`` judges the result, and ``user.py`` has the subject.
+"""
+
+from harness.simulation.subjects.careless.user import CarelessUser
+from harness.simulation.subjects.formats.migrations import SteadyRegistries
+
+CARELESS = (SteadyRegistries, CarelessUser)
