@@ -1,0 +1,92 @@
+"""The careless user's checks catch each harm, and ordinary requests aren't refused."""
+
+import pytest
+
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from sluice.plan.replay.planning import frozen_plan
+
+OLD_RECORDS = {"age": "months", "source": "forever"}
+FILTERED_TABLE = {"target": "compacted", "filter": "header"}
+LATE_RECORD = {"end": "time", "late": "behind large records"}
+RISKS = [
+    (OLD_RECORDS, "ShortRetention", "expired"),
+    ({"deleted": "beyond the start", "start": "offset"}, "StartDeleted", "deleted"),
+    ({"undated": "in the middle", "start": "time"}, "UndatedRecords", "undated"),
+    ({"target_partitions": "twice as many"}, "KeysSplit", "misplaced"),
+    ({"partitions": 6, "grown": "in the middle", "by_key": True}, "KeysSplit", "reordered"),
+    ({"again": "overlapping"}, "CopiedBefore", "repeated"),
+    ({"again": "wider filter"}, "CopiedBefore", "repeated"),
+    ({"schema": "renamed", "converts": True}, "FieldsDropped", "altered"),
+    ({"schema": "swapped"}, "ValuesUnconverted", "altered"),
+    ({"schema": "undeclared ids"}, "SchemaIdsUnchanged", "altered"),
+    ({"producer": "paused for minutes"}, "ordering", "reordered"),
+    ({"again": "earlier"}, "ordering", "reordered"),
+]
+"""A situation, the cause of its refusal, and the harm if the user overrides that."""
+
+
+def copy(situation, secretly=None):
+    """The outcome of the situation's last request."""
+    with story("careless", 1) as simulation:
+        simulation.careless.copy(situation=situation, secretly=secretly)
+        return simulation.careless.outcomes[-1]
+
+
+@pytest.mark.parametrize(("situation", "cause", "harm"), RISKS)
+def test_a_harmful_request_is_refused_and_does_its_harm_only_if_the_user_overrides_that(situation, cause, harm):
+    outcome = copy(situation)
+
+    assert cause in outcome.causes
+    assert harm in outcome.harms
+
+
+@pytest.mark.parametrize(
+    ("situation", "secretly", "harm"),
+    [
+        (OLD_RECORDS, {"accept": ["ShortRetention"]}, "expired"),
+        ({"again": "same"}, {"accept": ["CopiedBefore"], "ordering": "AcceptReordering"}, "re(peated|ordered)"),
+        ({"transaction": "commits later"}, {"source": {"range": {"to": {"offset": 10}}}}, "skipped"),
+        (LATE_RECORD, {"source": {"range": {"readToEnd": False, "latenessSeconds": 0}}}, "skipped"),
+        ({"filter": "key"}, {"select": None}, "unrequested"),
+        ({}, {"headers": {"drop": ["country"]}}, "altered"),
+    ],
+)
+def test_a_harm_that_the_user_has_not_agreed_to_fails_the_history(situation, secretly, harm):
+    with pytest.raises(ViolationError, match=f"a completed replay has .* nothing: {harm}"):
+        copy(situation, secretly)
+
+
+def test_a_deleted_key_that_returns_fails_the_history(monkeypatch):
+    monkeypatch.setattr(frozen_plan, "list_tombstone_targets", lambda *_: [])
+
+    with pytest.raises(ViolationError, match="has lost nothing: revived"):
+        copy(FILTERED_TABLE)
+
+
+@pytest.mark.parametrize(
+    "situation",
+    [
+        {"age": "ten days"},
+        {"age": "days", "start": "long ago"},
+        OLD_RECORDS | {"commit": "raises the retention"},
+        OLD_RECORDS | {"commit": "raises the retention", "job_first": True},
+        OLD_RECORDS | {"target": "stamped"},
+        LATE_RECORD,
+        FILTERED_TABLE | {"source": "compacted", "fault": "worker"},
+        {"transaction": "commits later", "fault": 5},
+        {"partitioner": "CRC32", "target_partitions": "twice as many", "by_key": True},
+        {"keys": 0, "target_partitions": "twice as many"},
+        {"producer": "retired"},
+        {"schema": "swapped", "converts": True},
+        {"schema": "other cluster"},
+        {"again": "later"},
+        {"again": "disjoint filter"},
+        {"again": "overlapping", "again_as": "the same name"},
+    ],
+    ids=str,
+)
+def test_a_harmless_request_completes_without_a_refusal(situation):
+    outcome = copy(situation)
+
+    assert (outcome.causes, outcome.phase) == (set(), "Completed")
