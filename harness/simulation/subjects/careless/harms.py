@@ -12,6 +12,8 @@ PROMISES = {
     "altered": "a completed replay has altered nothing",
 }
 """The promise that each harm breaks."""
+SELECTED_TWICE = "selected by two filters"
+"""The effect of two replays whose filters overlap only by the content of records. The user has asked for both."""
 
 
 class Inspection:
@@ -35,13 +37,13 @@ class Inspection:
         return any(one and one.cause == "retention" and one.time > self._requested for one in removals)
 
     def find_harms(self):
-        """The numbers of the affected records, by the keys of `PROMISES`."""
+        """The numbers of the affected records, by the keys of `PROMISES` and `SELECTED_TWICE`."""
         entries, harms = self._topics.list_entries(self._topics.target), defaultdict(list)
         for harm, original in (*self._find_losses(entries), *self._find_revived(entries)):
             harms[harm].append(original.number)
         for index, entry in enumerate(entries):
             if self._is_new(entry):
-                for harm in self._judge_copy(entry, entries[:index], entries[index + 1 :]):
+                for harm in dict.fromkeys(self._judge_copy(entry, entries[:index], entries[index + 1 :])):
                     harms[harm].append(entry.original.number)
         return dict(harms)
 
@@ -97,12 +99,14 @@ class Inspection:
         original = entry.original
         if not self._is_requested(entry, before):
             yield "unrequested"
-        if any(self._repeats(one, entry) for one in (*before, *after)):
-            yield "repeated"
+        for other in (*before, *after):
+            if other.original is original and not self._was_gone(other):
+                yield from self._name_harm("repeated", other)
         if original.record.key is not None and not self._is_in_place(entry):
             yield "misplaced"
-        if original.record.key is not None and any(self._overtakes(one, entry) for one in before):
-            yield "reordered"
+        for other in before:
+            if original.record.key is not None and self._overtakes(other, entry):
+                yield from self._name_harm("reordered", other)
         if self._is_altered(entry):
             yield "altered"
 
@@ -113,17 +117,17 @@ class Inspection:
             request.selects(original) or (request.has_in_range(original) and deletes_copy)
         )
 
-    def _repeats(self, other, entry):
-        if other.original is not entry.original or self._was_gone(other):
-            return False
-        return self._is_new(other) or not self._may_repeat()
-
     def _was_gone(self, entry):
         return entry.removal is not None and entry.removal.time <= self._requested
 
-    def _may_repeat(self):
+    def _name_harm(self, harm, other):
+        """The harm that a copy does beside another record, unless the user has asked for both of them."""
+        if self._is_new(other) or other.original.topic != self._topics.source:
+            return [harm]
+        if self._request.run_id:
+            return []
         filters = self._request.filter, self._earlier.filter
-        return self._request.run_id is not None or (all(filters) and not filters[0].is_comparable(filters[1]))
+        return [SELECTED_TWICE if all(filters) and not filters[0].is_comparable(filters[1]) else harm]
 
     def _is_in_place(self, entry):
         topics, situation = self._topics, self._situation
@@ -141,8 +145,6 @@ class Inspection:
         was_written_later = other.original.number > entry.original.number
         if self._is_new(other):
             return was_written_later
-        if other.original.topic == self._topics.source and self._may_repeat():
-            return False
         return was_written_later and other.original.time > entry.original.time
 
     def _is_altered(self, entry):

@@ -7,22 +7,23 @@ from typing import NamedTuple
 
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.careless.harms import PROMISES, Inspection
+from harness.simulation.subjects.careless.harms import PROMISES, SELECTED_TWICE, Inspection
 from harness.simulation.subjects.careless.requests import list_requests
 from harness.simulation.subjects.careless.situations import complete_situation, draw_situation
 from harness.simulation.subjects.careless.topics import DAY, TopicPair
 from harness.simulation.subjects.replays.workers import ENDED
 
-_ORDERING = "ordering"
+_OVERRIDES = {"ordering": "AcceptReordering", "runId": "anyway"}
+"""The causes of a refusal that aren't codes for ``accept``, by the field that overrides them."""
 _HARMS_OF_CAUSE = {
     "ShortRetention": {"expired"},
     "StartDeleted": {"deleted"},
     "UndatedRecords": {"undated"},
     "EmptyUndatedRange": {"undated"},
     "KeysSplit": {"misplaced", "reordered"},
-    "CopiedBefore": {"repeated", "reordered"},
+    **{cause: {"repeated", "reordered", SELECTED_TWICE} for cause in ("CopiedBefore", "runId")},
     **{code: {"altered"} for code in ("FieldsDropped", "ValuesUnconverted", "SchemaIdsUnchanged")},
-    _ORDERING: {"reordered"},
+    "ordering": {"reordered", SELECTED_TWICE},
 }
 """What a user agrees to by overriding each cause of a refusal."""
 _RETENTION_CHECK_SECONDS = 300
@@ -69,7 +70,7 @@ class CarelessUser(Subject):
         self._topics.end_transaction()
 
     def _request(self, request, earlier):
-        simulation, causes = self.simulation, frozenset()
+        simulation, causes, first = self.simulation, frozenset(), None
         while True:
             inspection = Inspection(simulation, self._topics, self._situation, request, earlier)
             attempt = self._run(request, causes)
@@ -77,8 +78,11 @@ class CarelessUser(Subject):
                 break
             if inspection.list_written():
                 self._violate("a refused replay has written nothing", attempt)
-            if not (listed := self._check_refusal(attempt, causes)):
+            if self._is_impossible():
                 return Outcome(causes, "Refused", {})
+            listed, first = self._read_causes(attempt, causes), first or inspection
+            if causes and not (self._was_planned or first.has_source_lost_records()):
+                self._violate("a refusal lists all its causes at once", attempt)
             causes |= listed
         if attempt.phase not in ("Completed", "AlreadyCompleted"):
             if not inspection.has_source_lost_records():
@@ -88,33 +92,39 @@ class CarelessUser(Subject):
         simulation.skip(_RETENTION_CHECK_SECONDS, looks=1)
         harms = inspection.find_harms()
         agreed = {harm for cause in causes for harm in _HARMS_OF_CAUSE.get(cause, ())}
-        for harm in sorted(harms.keys() - agreed):
+        for harm in sorted(harms.keys() - agreed - {SELECTED_TWICE}):
             self._violate(PROMISES[harm], attempt, f"{harm}: the records {harms[harm][:10]}; ")
         return Outcome(causes, "Completed", harms)
 
-    def _check_refusal(self, attempt, overridden):
-        """The causes that the user can override, as the message offers them. Empty if the request is impossible."""
+    def _is_impossible(self):
+        """Whether the request needs a partition that the target doesn't have, or a partitioner that Sluice doesn't."""
+        situation, topics = self._situation, self._topics
+        if topics.target_count < situation.partitions and (not situation.by_key or topics.is_elsewhere):
+            return True
+        return situation.by_key and topics.target_partitioner == "Custom" and "target" in situation.declared
+
+    def _read_causes(self, attempt, overridden):
+        """The causes of a refusal, by the exceptions that its message offers."""
         situation, message = self._situation, attempt.message
-        if self._topics.target_count < situation.partitions and (not situation.by_key or self._topics.is_elsewhere):
-            return frozenset()
         offered = re.search(r"spec\.accept: \[(.*?)\]", message)
-        listed = {*(offered[1].split(", ") if offered else ()), *([_ORDERING] if "AcceptReordering" in message else ())}
+        listed = {*(offered[1].split(", ") if offered else ())}
+        if "AcceptReordering" in message:
+            listed.add("ordering")
+        if "with another spec.runId" in message:
+            listed.add("runId")
         if not listed - overridden:
             self._violate("a possible replay runs if its risks are accepted", attempt)
-        if overridden and not self._was_planned:
-            self._violate("a refusal lists all its causes at once", attempt)
-        if "ShortRetention" in listed and situation.commit == "raises the retention" and not situation.job_first:
+        if "ShortRetention" in listed and situation.commit == "raises the retention":
             self._violate("one commit can raise a retention and add a replay", attempt)
-        return frozenset(listed)
+        return listed
 
     def _run(self, request, causes):
         """Apply the ReplayJob in place of an earlier one of its name, and play everybody's part until it has ended."""
         simulation, situation = self.simulation, self._situation
         spec = request.write_spec(self._topics, situation)
-        if codes := sorted(causes - {_ORDERING}):
+        spec |= {field: value for field, value in _OVERRIDES.items() if field in causes}
+        if codes := sorted(causes - _OVERRIDES.keys()):
             spec["accept"] = codes
-        if _ORDERING in causes:
-            spec["ordering"] = "AcceptReordering"
         if (previous := self._attempts.get(request.name)) and not simulation.workers.remove(previous):
             self._violate("a ReplayJob can be deleted", previous)
         attempt = self._attempts[request.name] = self._commit(request.name, merge_patch(spec, self._secret))
@@ -177,6 +187,8 @@ class CarelessUser(Subject):
                 is_justified = not _HARMS_OF_CAUSE.get(cause, set()).isdisjoint(outcome.harms)
                 counts[f"refused for {cause}"] += 1
                 counts[f"refused for {cause}, harmless"] += has_result and not is_justified
+        elif SELECTED_TWICE in outcome.harms:
+            counts[f"completed with records {SELECTED_TWICE}"] += 1
 
     def _violate(self, check, attempt, details=""):
         self.simulation.violate(check, f"{details}{attempt.spec} is {attempt.phase}: {attempt.words}")
