@@ -90,3 +90,22 @@ def test_a_harmless_request_completes_without_a_refusal(situation):
     outcome = copy(situation)
 
     assert (outcome.causes, outcome.phase) == (set(), "Completed")
+
+
+@pytest.mark.parametrize("situation", [{"approval": "soon"}, {"approval": "late", "by_key": True}], ids=str)
+def test_a_plan_is_refused_if_its_target_gets_more_partitions_before_the_approval(situation):
+    outcome = copy(situation | {"before_approval": "the target grows"})
+
+    assert outcome.causes == {"KeysSplit"}
+
+
+def test_records_without_keys_are_copied_to_a_target_that_gets_more_partitions_before_the_approval():
+    outcome = copy({"keys": 0, "approval": "soon", "before_approval": "the target grows"})
+
+    assert (outcome.causes, outcome.phase) == (set(), "Completed")
+
+
+def test_a_new_operator_notices_a_producer_that_has_started_since_a_recent_plan():
+    outcome = copy({"approval": "soon", "before_approval": "a producer starts", "fault": "operator"})
+
+    assert outcome.causes == {"ordering"}

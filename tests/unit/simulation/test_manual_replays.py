@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from harness.manual.docs import ROOT, blocks
+from harness.simulation.subject import to_seconds
 from harness.simulation.subjects.contracts.model import HASHES
 from sluice.api.objects import Key
 from tests.unit.releases.recording.stories import NOW, ReplayRecorder, list_examples, make_simulation
@@ -26,16 +27,18 @@ TIMES = (FEBRUARY, *(SECONDS - age for age in (35 * DAY, 8 * DAY, 7 * DAY - 30, 
 
 
 def list_declared_topics(file):
-    """The partitions and the retention of the Topics on a page and in the demo, by cluster and topic."""
+    """The partitions and the retention of the Topics on a page and in the demo, by cluster and topic, and by topic."""
     declared = {}
     for path in (ROOT / "examples/quickstart/topics.yaml", ROOT / file):
         text = path.read_text()
         documents = re.findall(r"(?ms)^ *apiVersion: .*?(?=^ *(?:---|```|EOF)$|\Z)", text)
         for body in (yaml.safe_load(textwrap.dedent(one)) for one in documents if "kind: Topic\n" in one):
             spec = body["spec"]
-            config = {key: value for key, value in spec.get("config", {}).items() if key == "retention.ms"}
+            retention = spec.get("config", {}).get("retention.ms", "7d")
+            config = {"retention.ms": -1 if retention in ("-1", "forever") else int(to_seconds(retention) * 1000)}
             name = spec.get("topicName", body["metadata"]["name"])
             declared[spec["clusterRef"]["name"], name] = spec.get("partitions", 1), config
+            declared.setdefault(name, declared[spec["clusterRef"]["name"], name])
     return declared
 
 
@@ -53,15 +56,16 @@ class DescribedCopy(ReplayRecorder):
     def _add_source(self, topic):
         kafka = self.simulation.kafka
         usual = 3, {"retention.ms": "-1"} if "archive" in self.text else {}
-        partitions, config = self._declared.get((self.cluster, topic), usual)
+        partitions, config = self._declared.get((self.cluster, topic)) or self._declared.get(topic, usual)
         kafka.create_topic(topic, partitions, config | {"message.timestamp.after.max.ms": 30 * DAY * 1000})
-        for time in TIMES:
+        # The tutorial's reader has just created the topic.
+        for time in TIMES[-1:] if self.example["file"] == "docs/tutorial.md" else TIMES:
             self._write(kafka, topic, time)
 
-    def _write(self, kafka, topic, time):
+    def _write(self, kafka, topic, time, customers=24):
         value = json.dumps({"id": "lamp", "cents": 15000, "amount": 150})
         headers = (("country", b"SE"), ("carrier", b"HA"), ("sluice-replay-job", b"shop/inc-4711"))
-        for key in (b"customer-%d" % number for number in range(24)):
+        for key in (b"customer-%d" % number for number in range(customers)):
             partition = HASHES["Murmur2"](key) % len(kafka.topics[topic].partitions)
             kafka.produce(topic, partition, (key, value, headers, time * 1000))
 
@@ -77,7 +81,7 @@ class DescribedCopy(ReplayRecorder):
                 kafka.delete_topic(pair["topic"])
                 kafka.create_topic(pair["topic"], *self._declared.get((cluster, pair["topic"]), like_source))
             if "ordering" in spec:
-                self._write(kafka, pair["topic"], self.simulation.now)
+                self._write(kafka, pair["topic"], self.simulation.now, customers=12)
 
 
 def is_copy(example):

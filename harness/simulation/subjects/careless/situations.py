@@ -43,7 +43,7 @@ DIMENSIONS = {
     "job_first": Dimension(usual=False, odds=0.3, others=(True,)),
     "approval": Dimension(None, 0.15, ("soon", "late", "late")),
     "before_approval": Dimension(None, 0.4, ("a producer starts", "the target grows")),
-    "fault": Dimension(None, 0.2, ("worker", "worker", "worker", 2, 5, 9, 14)),
+    "fault": Dimension(None, 0.2, ("worker", "worker", "worker", "operator", 2, 5, 9, 14)),
     "again": Dimension(
         None,
         0.4,
@@ -51,7 +51,7 @@ DIMENSIONS = {
     ),
     "again_as": Dimension("another name", 0.4, ("the same name", "the same name", "a new run")),
 }
-"""A ``fault`` that is a number kills the operator after so many writes."""
+"""A ``fault`` that is a number kills the operator after so many writes, and "operator" kills it before an approval."""
 _NEEDS = {
     "other_keys": "producer",
     "converts": "schema",

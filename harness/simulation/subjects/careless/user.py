@@ -166,6 +166,8 @@ class CarelessUser(Subject):
         if not self._has_waited:
             self._has_waited = True
             self._topics.end_transaction()
+            if situation.fault == "operator":
+                simulation.start_operator()
             simulation.skip(2 * DAY if situation.approval == "late" else 60, looks=1)
             if situation.before_approval == "a producer starts":
                 self._topics.write_to_target(simulation.now)

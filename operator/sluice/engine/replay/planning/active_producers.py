@@ -85,10 +85,15 @@ async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime
 
 
 async def has_new_writes(admin: KafkaAdmin, topics: Sequence[str]) -> bool:
-    """Whether any producer has written to one of ``topics`` since `live_writers` last sampled it."""
+    """Whether any producer has written to one of ``topics`` since `live_writers` last sampled it.
+
+    A new operator has no samples, so it has to assume that.
+    """
     histories = _HISTORIES.get(admin, {}).values()
     before = {place: history.sample for history in histories for place in history.sample.ends if place.topic in topics}
-    ends = await admin.latest_offsets(sorted(before)) if before else {}
+    if {place.topic for place in before} != set(topics):
+        return True
+    ends = await admin.latest_offsets(sorted(before))
     return any(grown_partitions(sample, {place: ends[place]}) for place, sample in before.items() if place in ends)
 
 

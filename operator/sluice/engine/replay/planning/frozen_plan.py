@@ -25,7 +25,7 @@ from sluice.engine.replay.planning.restored_topics import (
 )
 from sluice.engine.replay.planning.schema_ids import check_schema_ids
 from sluice.engine.replay.planning.schemas import schemas_of, shares_registry, warn_of_other_schema
-from sluice.engine.replay.planning.target_checks import TargetChecks
+from sluice.engine.replay.planning.target_checks import TargetChecks, find_grown_targets
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
@@ -221,7 +221,7 @@ async def recheck_plan(
 ) -> tuple[LedgerEntry, str | None]:
     """Check a plan again just before it starts; return its entry, perhaps updated, and the reason to refuse it.
 
-    A plan is trusted for some minutes, unless the target was written to. Later the target may have newer records, or
+    A plan is trusted for some minutes, unless the target was written to or has grown. Later the target may have newer records, or
     too short a retention, and other schemas give another plan of the same range. The range changes only if an earlier
     spec of the ReplayJob has copied some of it since; if it has copied all, the returned entry is a completed one.
 
@@ -231,7 +231,8 @@ async def recheck_plan(
     plan = entry.plan
     was_partly_copied = await take_over_ranges(context, kafkas.target, job, entry)
     is_recent = context.clock() - plan.planned_at <= LIVE_WITHIN
-    if is_recent and not was_partly_copied and not await _may_have_writers(kafkas, job):
+    grown = await find_grown_targets(kafkas, job, plan)
+    if is_recent and not was_partly_copied and not grown and not await _may_have_writers(kafkas, job):
         return entry, None
 
     # Earlier specs were accounted for when the range was frozen, perhaps by an earlier release. The first release,
@@ -248,7 +249,7 @@ async def recheck_plan(
     )
     # A plan that has this warning was accepted with it, or made by a release that didn't refuse it.
     of_retention = [] if find_warnings(plan, WarningCode.SHORT_RETENTION) else await checks.check_retention()
-    if why := await checks.explain_late_refusal(of_retention):
+    if why := await checks.explain_late_refusal([*of_retention, *await checks.check_growth(grown)]):
         return _refuse_entry(context, entry, PlanResult(None, why))
     if why := explain_new_schema_risks(job.spec, plan, planned.plan):
         return _refuse_entry(context, entry, PlanResult(None, why))

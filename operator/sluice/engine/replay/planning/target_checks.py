@@ -3,7 +3,7 @@
 These checks follow all subtractions from the range, and they read the records that are really copied.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -27,7 +27,13 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.records.partitioner_inference import KeySample
 from sluice.plan.records.record_expiry import RecordExpiry
 from sluice.plan.replay.planning import pending_topics, target_retention
-from sluice.plan.replay.planning.key_placement import SampledKeys, needs_range_keys, place_keys
+from sluice.plan.replay.planning.key_placement import (
+    SampledKeys,
+    list_grown_targets,
+    needs_range_keys,
+    place_keys,
+    warn_of_grown_target,
+)
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.replay.planning.refusal import explain_refusal, list_unaccepted
@@ -113,6 +119,15 @@ class TargetChecks:
         """The plan with the partitioners that the topics' keys show, and with warnings about split keys."""
         samples = await run_concurrently(*map(self._sample_keys, self._sources))
         return place_keys(self._job.spec, self._plan, [source.found for source in self._sources], samples)
+
+    async def check_growth(self, grown: Collection[str]) -> list[ReplayWarning]:
+        """Warnings about those of the ``grown`` targets that receive records with a key."""
+        sources = [source for source in self._sources if source.found.target.name in grown]
+        return [
+            warn_of_grown_target(source.found.target.name)
+            for source in sources
+            if (await self._sample_keys(source)).has_keys
+        ]
 
     async def _sample_keys(self, source: _SourceCheck) -> SampledKeys:
         found, declared = source.found, source.found.declared
@@ -205,16 +220,16 @@ class TargetChecks:
     def _is_compacted(self, topic: TopicDescription) -> bool:
         return "compact" in self._written[topic.name].config.get("cleanup.policy", "")
 
-    async def explain_late_refusal(self, of_retention: Sequence[ReplayWarning]) -> str | None:
+    async def explain_late_refusal(self, warnings: Sequence[ReplayWarning]) -> str | None:
         """The reason to refuse a frozen plan for these warnings, or for its order. Raises as `wait_for_topics`."""
-        if list_unaccepted(self._job.spec, of_retention):
-            self.wait_for_topics(of_retention, has_problems=False)
+        if list_unaccepted(self._job.spec, warnings):
+            self.wait_for_topics(warnings, has_problems=False)
         of_writers = (
             explain_reordering(source.spec, source.found.target.name, {}, source.found.target_writers)
             for source in self._sources
             if target_order.protects_order(source.spec)
         )
-        return explain_refusal(self._job.spec, [*filter(None, of_writers), *await self.check_order()], of_retention)
+        return explain_refusal(self._job.spec, [*filter(None, of_writers), *await self.check_order()], warnings)
 
     # Topic objects
 
@@ -257,6 +272,18 @@ async def check_turn(context: Context, kafkas: ReplayClusters, job: ReplayJob, p
     if order.refusal is None and order.awaited is not None:
         raise WaitingError(Reason.PROGRESSING, describe_awaited(order.awaited), _REPLAY_RETRY_SECONDS)
     return order.refusal
+
+
+async def find_grown_targets(kafkas: ReplayClusters, job: ReplayJob, plan: ReplayPlan) -> list[str]:
+    """The result of `list_grown_targets` for the topics as they are now."""
+    if job.spec.mode is not Mode.COPY:
+        return []
+    targets = await kafkas.target.describe_topics(list(job.spec.targets))
+    if not list_grown_targets(job.spec, plan, {}, targets):
+        return []
+    with name_cluster_in_errors(kafkas.source_label):
+        sources = await (await kafkas.source()).describe_topics(list(job.spec.sources))
+    return list_grown_targets(job.spec, plan, sources, targets)
 
 
 def _own_in_target(context: Context, job: ReplayJob) -> OwnSettings:

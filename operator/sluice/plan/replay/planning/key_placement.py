@@ -2,19 +2,23 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Final
 
 from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_redrive import Destination
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
+from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.records.partitioner_inference import HASHES, KeySample
-from sluice.plan.replay.planning.frozen_plan import with_plan_hash
+from sluice.plan.replay.planning.frozen_plan import topic_plans, with_plan_hash
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.selection import reads_target
 from sluice.plan.text import format_count
 from sluice.plan.warnings.stored_warnings import add_warnings, find_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
+
+_CONTINUED: Final = (WarningCode.CONTINUED, WarningCode.CONTINUED_AFTER_SKIPS)
 
 
 @dataclass(frozen=True)
@@ -40,7 +44,7 @@ def place_keys(
 ) -> ReplayPlan:
     """The plan with the partitioners that the ``samples`` show, and with warnings about keys that would be split."""
     # A Copy that continues an earlier spec places keys as that spec did.
-    is_continued = bool(find_warnings(plan, WarningCode.CONTINUED, WarningCode.CONTINUED_AFTER_SKIPS))
+    is_continued = bool(find_warnings(plan, *_CONTINUED))
     inferred: dict[str, Partitioner] = {}
     warnings: list[ReplayWarning] = []
     for part, found, sampled in zip(spec.parts, observed, samples, strict=True):
@@ -150,6 +154,25 @@ def _check_preserved(spec: ReplayJobSpec, found: PlanInput, sampled: SampledKeys
     return [warn_of_copied_partition_numbers(found.source.name, found.target.name, difference, by_key=allows_by_key)]
 
 
+def list_grown_targets(
+    spec: ReplayJobSpec,
+    plan: ReplayPlan,
+    sources: Mapping[str, TopicDescription],
+    targets: Mapping[str, TopicDescription],
+) -> list[str]:
+    """The targets of a frozen Copy that have more partitions than it expects, if that matters to records with a key."""
+    is_chosen = spec.mode is not Mode.COPY or spec.target.partitioning is TargetPartitioning.EXPLICIT
+    if is_chosen or find_warnings(plan, WarningCode.KEYS_SPLIT, *_CONTINUED):
+        return []
+    grown = []
+    for topic in topic_plans(spec, plan):
+        planned = sum(one.topic in (None, topic.source) for one in plan.partitions)
+        of_source = len(sources[topic.source].partitions) if topic.source in sources else planned
+        if topic.target in targets and len(targets[topic.target].partitions) > (topic.target_partitions or of_source):
+            grown.append(topic.target)
+    return grown
+
+
 def _check_source_order(found: PlanInput, in_range: KeySample | None) -> list[ReplayWarning]:
     if in_range is not None and in_range.spans_growth:
         return [warn_of_grown_source(found.source.name, in_range.previous or 0, in_range.partitions)]
@@ -206,6 +229,15 @@ def warn_of_unknown_partitioner(target: str) -> str:
     return (
         f"Sluice can't determine from the existing records which partitioner the producers of topic {target} use, so "
         "records with the same key could end up in two partitions: set spec.partitioner in that topic's Topic object"
+    )
+
+
+@warning_sentence(WarningCode.KEYS_SPLIT)
+def warn_of_grown_target(target: str) -> str:
+    """The target's producers no longer place keys as a frozen plan does."""
+    return (
+        f"partitions were added to topic {target} after the plan was made, so records with the same key would end up "
+        "in two partitions: create the replay again, with spec.target.partitioning set to ByKey"
     )
 
 

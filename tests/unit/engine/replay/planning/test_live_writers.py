@@ -145,7 +145,7 @@ async def test_who_wrote_between_two_plans_counts_for_five_minutes(orders: World
     assert not await has_new_writes(await orders.admin(), ["orders"])
     write(orders, 7, NOW - YEARS)
     assert await has_new_writes(await orders.admin(), ["orders"])
-    assert not await has_new_writes(await orders.admin(), ["others"])
+    assert await has_new_writes(await orders.admin(), ["never sampled"])
     said = "producer 7 wrote to partition 0 between 12:00:00 and 12:02:00 UTC"
     assert await found(orders, NOW + timedelta(minutes=2)) == said
     assert await found(orders, NOW + timedelta(minutes=4)) == said
