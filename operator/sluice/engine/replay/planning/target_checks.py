@@ -141,7 +141,9 @@ class TargetChecks:
         samples = await run_concurrently(*(sample_latest_keys(self._admin, one, beside) for one in topics.values()))
         by_topic = dict(zip(topics, samples, strict=True))
         if follows_pointers(source.spec):  # the keys are those of the originals
-            return SampledKeys(None, by_topic)
+            of_origins = [by_topic.get(name) for name in found.origins]
+            has_none = all(sample is not None and not sample.keys for sample in of_origins)
+            return SampledKeys(no_keys if has_none else None, by_topic)
         if not needs_range_keys(source.spec, found, by_topic):
             return SampledKeys(no_keys, by_topic)
         with name_cluster_in_errors(self._source_label):

@@ -45,7 +45,9 @@ async def compare_with_replays(
     """Compare a plan with the other replays to its targets. The last arguments are ids, as in `ReplayOrder`."""
     key = ledger_key_of(job)
     wanted = [span for span in list_ranges(plan) if span.start < span.end]
-    order = ReplayOrder(job.spec, hashes_of(job), wanted, frozenset(compacted), frozenset(filled))
+    order = ReplayOrder(
+        spec=job.spec, own=hashes_of(job), wanted=wanted, compacted=frozenset(compacted), filled=frozenset(filled)
+    )
     order.earlier.add(key)
     ledger = context.ledgers.open(admin)
     async with aclosing(ledger.find_replays(target_ids(plan), lambda other: other != key)) as entries:

@@ -48,20 +48,12 @@ def place_keys(
     inferred: dict[str, Partitioner] = {}
     warnings: list[ReplayWarning] = []
     for part, found, sampled in zip(spec.parts, observed, samples, strict=True):
-        if not sampled.has_keys:
-            continue
-        if spec.mode is Mode.REDRIVE:
-            inferred |= _infer_for_redrive(plan.destinations or [], found, sampled)
-            routes = (route for route in plan.destinations or () if route.target not in inferred)
-            warnings += filter(None, (_warn_of_route(part, found, route) for route in routes))
-        elif len(found.target.partitions) == 1:
-            continue
-        elif part.target.partitioning is TargetPartitioning.PRESERVE:
-            warnings += _check_preserved(part, found, sampled)
-        elif part.target.partitioning is TargetPartitioning.BY_KEY:
-            warnings += _check_source_order(found, sampled.in_range)
-            if not is_continued and found.target.name not in found.declared.partitioners:
-                warnings += _infer_for_copy(found, sampled, inferred)
+        if sampled.has_keys and spec.mode is Mode.REDRIVE:
+            routes = plan.destinations or []
+            inferred |= _infer_for_redrive(routes, found, sampled)
+            warnings += filter(None, (_warn_of_route(part, found, one) for one in routes if one.target not in inferred))
+        elif sampled.has_keys and len(found.target.partitions) > 1:
+            warnings += _check_copy(part, found, sampled, None if is_continued else inferred)
     return add_warnings(_freeze_inferred(spec, plan, inferred), warnings)
 
 
@@ -109,15 +101,24 @@ def _choose(
 # -- Copies ------------------------------------------------------------------------------------------------------------
 
 
-def _infer_for_copy(found: PlanInput, sampled: SampledKeys, inferred: dict[str, Partitioner]) -> list[ReplayWarning]:
-    """Add the target's partitioner to ``inferred``, or return the warning that it isn't known."""
+def _check_copy(
+    spec: ReplayJobSpec, found: PlanInput, sampled: SampledKeys, inferred: dict[str, Partitioner] | None
+) -> list[ReplayWarning]:
+    """The warnings for one source topic. Its target's partitioner is added to ``inferred``, unless that is None."""
+    if spec.target.partitioning is TargetPartitioning.PRESERVE:
+        return _check_preserved(spec, found, sampled)
+    if spec.target.partitioning is TargetPartitioning.EXPLICIT:
+        return []
+    warnings = _check_source_order(found, sampled.in_range)
     name = found.target.name
+    if inferred is None or name in found.declared.partitioners:
+        return warnings
     of_source = _list_fitting(found.declared.of_sources.get(found.source.name), sampled.in_range)
     partitioner = _choose(sampled.by_topic[name], [of_source], sampled.in_range)
     if partitioner is None:
-        return [warn_of_unknown_partitioner(name)]
+        return [*warnings, warn_of_unknown_partitioner(name)]
     inferred[name] = partitioner
-    return []
+    return warnings
 
 
 def needs_range_keys(spec: ReplayJobSpec, found: PlanInput, by_topic: Mapping[str, KeySample | None]) -> bool:

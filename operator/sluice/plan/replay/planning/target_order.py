@@ -3,7 +3,7 @@
 The ledger shows in which order replays copy the records of one source. The target's batches show what others wrote.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from sluice.api.replay_plan import ReplayPlan
@@ -21,13 +21,14 @@ from sluice.plan.replay.planning.target import advise_ordering
 from sluice.plan.times import format_ms
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ReplayOrder:
     """Compares the ranges that a Copy has yet to copy (``wanted``) with other replays, one at a time.
 
     Attributes:
         compacted, filled: the ids of the targets that are compacted, and of those that have records.
         earlier: the ledger keys of the replays that only copy earlier records of the same source.
+        refusal: the reason that the Copy would put old values after those of another replay.
         awaited: a replay that has yet to copy earlier records.
     """
 
@@ -51,21 +52,27 @@ class ReplayOrder:
         left = () if is_own else other.left  # this replay takes over what an earlier spec has left
         done = [] if other.wrote_nothing else [span for span in other.done if span.targets & self.filled]
         has_compacted = bool(target_ids(other.plan) & self.compacted)
-        if has_compacted and self._precedes([*done, *left], other.plan):
+        if has_compacted:
+            self._compare_in_compacted(other, done, left)
+        # Different filters are taken to select different keys, as when one customer is sent after another.
+        if not is_own and (has_compacted or not self._has_other_filter(other, other_spec)):
+            self._compare_order(other, done, left)
+
+    def _compare_in_compacted(self, other: EarlierReplay, done: list[CopiedRange], left: Sequence[CopiedRange]) -> None:
+        if self._precedes([*done, *left], other.plan):
             self.earlier.add(other.key)
-        elif has_compacted and other.begun and left:
+        elif other.begun and left:
             self.refusal = _explain_replay(
                 self.spec, other.name, "is copying other records to the same compacted topic"
             )
-        # Different filters are taken to select different keys, as when one customer is sent after another.
-        if is_own or (not has_compacted and self._has_other_filter(other, other_spec)):
-            return
-        is_later = self._is_later([*done, *left] if other.begun else (), other.plan)
-        if is_later or (self.spec.skip_present and self._has_gaps_before(done)):
+
+    def _compare_order(self, other: EarlierReplay, done: list[CopiedRange], left: Sequence[CopiedRange]) -> None:
+        is_later = self._is_later([*done, *left], other.plan)
+        if (other.begun and is_later) or (self.spec.skip_present and self._has_gaps_before(done)):
             self.refusal = _explain_replay(self.spec, other.name, "copies or has copied later records of the source")
-        elif any(_follows(span, theirs, None) for span, theirs in pair_ranges(self._wanted, left)):
-            # If each of two plans has later records than the other in some partition, neither waits.
-            self.awaited = self.awaited if self._is_later(left, other.plan) else other.name
+        # If each of two plans has later records than the other in some partition, neither waits.
+        elif not is_later and any(_follows(span, theirs, None) for span, theirs in pair_ranges(self._wanted, left)):
+            self.awaited = other.name
 
     def _is_later(self, spans: Iterable[CopiedRange], plan: ReplayPlan) -> bool:
         return any(_follows(theirs, span, plan) for span, theirs in pair_ranges(self._wanted, spans))
