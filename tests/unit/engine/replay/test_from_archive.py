@@ -55,6 +55,11 @@ def put_archive(world, namespace=CLUSTER.namespace, **spec):
     world.put_secret(namespace, "root", {"key": "unused"})
 
 
+def keep_all(kafka, topic):
+    """Give a target the retention that archived records need."""
+    kafka.set_config(topic, {"retention.ms": -1})
+
+
 @pytest.fixture
 async def archive(world):
     """An empty archive that began a hundred days ago, for clusters in the job's namespace and in another."""
@@ -64,6 +69,7 @@ async def archive(world):
     put_cluster(world, {}, JOB.namespace)
     put_archive(world)
     put_archive(world, JOB.namespace)
+    keep_all(world.kafka, "target")
     return made
 
 
@@ -462,6 +468,7 @@ async def test_a_dry_run_estimates_from_archived_records_without_erased_ones(wor
 async def test_several_topics_are_read_whether_they_are_live_or_not(world, archive):
     gone, live = await archive_deleted(archive), await archive_source(world, archive)
     add_targets(world, "second")
+    keep_all(world.kafka, "second")
     await start_replay(
         world,
         clusterRef=OWN,
@@ -475,6 +482,7 @@ async def test_several_topics_are_read_whether_they_are_live_or_not(world, archi
 async def test_a_deleted_topic_is_copied_to_another_cluster(world, archive):
     await archive_deleted(archive)
     there = add_traced_kafka(world, "other:9092", cluster_id="other")
+    keep_all(there.kafka, "target")
     put_object(world, Key(CLUSTER.kind, JOB.namespace, "other"), {"external": {"bootstrapServers": ["other:9092"]}})
     target = {"topic": "target", "clusterRef": {"name": "other"}}
     await start_replay(world, clusterRef=OWN, target=target, **read_from("gone"))
@@ -587,6 +595,7 @@ def test_what_cannot_be_read_from_an_archive_is_invalid(spec, words):
 async def test_a_deleted_topic_is_migrated_into_its_successor_by_that_ones_versions(world, archive):
     earlier = await archive_deleted(archive)
     add_targets(world, "gone")
+    keep_all(world.kafka, "gone")
     schema = list_versions({1: FIRST, 2: SECOND})
     put_object(world, Key("Topic", JOB.namespace, "gone"), {"clusterRef": OWN, "schema": schema})
     source = read_from("gone", archive=ARCHIVE | {"topicId": earlier})

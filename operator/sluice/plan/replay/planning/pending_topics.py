@@ -44,12 +44,12 @@ def _is_temporary(job: ReplayJob) -> bool:
 
 def _is_unapplied(body: Body, topic: TopicDescription, config: Mapping[str, str]) -> bool:
     spec = spec_of(body)
-    # Without a status, only a retention class can hide a change that the comparison with Kafka doesn't show.
-    generation = metadata_of(body).get("generation")
-    observed = status_of(body).get("observedGeneration", None if spec.get("retention") else generation)
+    observed = status_of(body).get("observedGeneration", -1)
+    # In a new Topic, only a retention class can hide a change that the comparison with Kafka doesn't show.
+    is_edited = observed != metadata_of(body).get("generation") and (observed > 0 or "retention" in spec)
     declared = {key: str(value) for key, value in (spec.get("config") or {}).items() if key in RETENTION_KEYS}
     return (
-        observed != generation
+        is_edited
         or spec.get("partitions", 0) > len(topic.partitions)
         or any(normalize_value(key, value) != config.get(key) for key, value in declared.items())
     )

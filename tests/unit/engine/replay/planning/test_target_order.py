@@ -8,6 +8,9 @@ import pytest
 from harness.simulated_engine.world import NOW
 from harness.simulation.kafka import NewRecord
 from sluice.engine.replay.identity import run_name_of
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.offset_metadata import Counts
+from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.times import format_time
 from tests.unit.engine.replay.planning.failed_replays import SAID, delete, leave_failed_replay
 from tests.unit.engine.replay.replays import JOB, JobHandle, put_topic, write_records
@@ -33,7 +36,7 @@ def apply_part(world, part, name=None, **spec):
     job.key = JOB._replace(name=name or part)
     start, end = ({"time": format_time(hours_ago(hours))} for hours in HOURS[part])
     source = {"topic": "table", "range": {"from": start, "to": end}}
-    job.apply(uid=f"{part}-{name}", source=source, target={"topic": "copy"}, **spec)
+    job.apply(uid=part, source=source, target={"topic": "copy"}, **spec)
     return job
 
 
@@ -44,7 +47,8 @@ async def finish(world, job, part):
     record = NewRecord(b"k", b"{}", (), hours_ago(HOURS[part][0] - 1).timestamp() * 1000)
     world.kafka.produce("copy", 0, record, transaction=transaction)
     world.kafka.commit(transaction)
-    world.kafka.commit(run, {("table", 0): job.status["plan"]["partitions"][0]["end"]})
+    end = job.status["plan"]["partitions"][0]["end"]
+    world.traces.positions_of(run)[TopicPartition("table", 0)] = CommittedPosition(offset=end, counts=Counts(records=1))
     await job.reconcile_until("Completed")
 
 

@@ -32,7 +32,7 @@ def add_history(world, *days, retention_ms=-1, **config):
 
 
 def set_retention(world, topic, retention_ms):
-    world.kafka.topics[topic].config["retention.ms"] = str(retention_ms)
+    world.kafka.set_config(topic, {"retention.ms": retention_ms})
 
 
 def starting_at(start):
