@@ -82,7 +82,7 @@ def test_a_deleted_key_that_returns_fails_the_history(monkeypatch):
         {"schema": "other cluster"},
         {"again": "later"},
         {"again": "disjoint filter"},
-        {"again": "overlapping", "again_as": "the same name"},
+        {"again": "later", "again_as": "the same name"},
     ],
     ids=str,
 )

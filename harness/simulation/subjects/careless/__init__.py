@@ -6,7 +6,7 @@ next retention check. Only these effects, which somebody has requested or config
 - A record is outside of the range, doesn't match the filter, or belongs to an aborted transaction.
 - Compaction has removed a record from the source, or a copy from the target.
 - The user has chosen no start, and a record was deleted before the request or is past the source's own retention.
-- A new ``runId`` repeats the replay of the same name.
+- A new ``runId`` repeats the records that the replay of the same name has copied, or follows them with older ones.
 - Two different filters both select a record, and only its content shows that. These replays are counted.
 - A key is in two partitions of a source that grew, and a target with the same layout mirrors that.
 - The target has ``LogAppendTime``, and replaces the timestamps.

@@ -81,7 +81,8 @@ class CarelessUser(Subject):
             if self._is_impossible():
                 return Outcome(causes, "Refused", {})
             listed, first = self._read_causes(attempt, causes), first or inspection
-            if causes and not (self._was_planned or first.has_source_lost_records()):
+            # A new runId makes it another replay, and causes can arise while time passes.
+            if causes and not ("runId" in causes or self._was_planned or first.has_source_lost_records()):
                 self._violate("a refusal lists all its causes at once", attempt)
             causes |= listed
         if attempt.phase not in ("Completed", "AlreadyCompleted"):

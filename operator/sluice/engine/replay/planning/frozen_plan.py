@@ -221,9 +221,9 @@ async def recheck_plan(
 ) -> tuple[LedgerEntry, str | None]:
     """Check a plan again just before it starts; return its entry, perhaps updated, and the reason to refuse it.
 
-    A plan is trusted for some minutes, unless the target was written to or has grown. Later the target may have newer records, or
-    too short a retention, and other schemas give another plan of the same range. The range changes only if an earlier
-    spec of the ReplayJob has copied some of it since; if it has copied all, the returned entry is a completed one.
+    A plan is trusted for some minutes, unless the target was written to or has grown. Later the target may have newer
+    records, or too short a retention, and other schemas give another plan of the same range. The range changes only if
+    an earlier spec of the ReplayJob has copied some of it since; if it has copied all, the returned entry is completed.
 
     Raises:
         WaitingError: a topic doesn't exist (any more).
