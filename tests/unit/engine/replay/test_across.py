@@ -292,6 +292,7 @@ async def test_the_plan_of_a_copy_to_another_cluster_warns_that_schema_ids_stay(
 
 
 async def test_a_held_topic_of_the_targets_name_in_the_sources_cluster_hides_no_compaction(world, there):
+    there.kafka.produce("target", 0, (b"k", b"v"))
     there.kafka.set_config("target", {"cleanup.policy": "compact"})
     hold = {"clusterRef": {"name": "demo"}, "topics": ["target"], "reason": "a lawsuit"}
     held = {"name": "target", "topicId": find_topic_id(world, "target"), "cleanupPolicy": "delete", "overridden": True}

@@ -125,10 +125,15 @@ async def test_history_leaves_a_guarded_topic_only_with_the_approvals_that_it_as
     assert world.job.phase == "Running"
 
 
+def fill_and_compact_target(world: World) -> None:
+    write_records(world, 1, topic="target")
+    world.kafka.set_config("target", {"cleanup.policy": "compact"})
+
+
 @pytest.mark.parametrize(
     ("use", "why"),
     [
-        (lambda world: world.kafka.set_config("target", {"cleanup.policy": "compact"}), "topic target is compacted"),
+        (fill_and_compact_target, "topic target is compacted"),
         (
             lambda world: world.kafka.produce("target", 0, "v", transaction=world.kafka.begin()),
             "topic target is being written to",

@@ -187,7 +187,9 @@ async def test_an_hour_is_planned_without_reading_the_commits_of_other_times(wor
     await archive.catalog.refresh()
     await archive.catalog.summarize()
     archive.bucket.requests.clear()
-    frozen = await plan(world, clusterRef=OWN, **read_from("gone", days_ago(99), days_ago(99, 60), to_end=False))
+    world.kafka.create_topic("hour", 1, {"retention.ms": -1})
+    source = read_from("gone", days_ago(99), days_ago(99, 60), to_end=False)
+    frozen = await plan(world, clusterRef=OWN, target={"topic": "hour"}, **source)
     assert list_ranges(frozen) == {(144, 156)}
     read = {name for _, name in archive.bucket.requests}
     assert len([name for name in read if name.startswith("packs/")]) <= 3, "the first record, and the range's ends"

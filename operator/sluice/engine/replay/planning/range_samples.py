@@ -114,14 +114,15 @@ class RangeSampler:
         rest = {place: offsets[:-_OFFSETS] for place, offsets in ranges.items() if place not in found}
         for _ in range(_STEPS):
             halves = {place: offsets[len(offsets) // 2 :] for place, offsets in rest.items()}
-            found = await self._collect_keys({place: half[:_OFFSETS] for place, half in halves.items()}, places)
+            windows = {place: half[:_OFFSETS] for place, half in halves.items()}
+            found = await self._collect_keys(windows, places, fetches=1)  # in an archive, each fetch is a download
             rest = {
                 place: halves[place][_OFFSETS:] if place in found else offsets[: len(offsets) // 2]
                 for place, offsets in rest.items()
             }
 
     async def _collect_keys(
-        self, windows: Mapping[TopicPartition, range], places: list[tuple[bytes | None, int]]
+        self, windows: Mapping[TopicPartition, range], places: list[tuple[bytes | None, int]], fetches: int = _FETCHES
     ) -> set[TopicPartition]:
         """Add the keys of the copied records in the ``windows`` to ``places``. Return the partitions that have some."""
         found = set()
@@ -132,7 +133,7 @@ class RangeSampler:
                 found.add(place)
             return False
 
-        await walk_ranges(self._read_at, windows, note_keys, fetches=_FETCHES, size=_BYTES)
+        await walk_ranges(self._read_at, windows, note_keys, fetches=fetches, size=_BYTES)
         return found
 
     async def estimate_sizes(self) -> dict[int, int]:

@@ -27,6 +27,7 @@ from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.schema_conversion import warn_of_dropped_fields
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
+from tests.unit.engine.replay.keyed_topics import add_keyed_source
 from tests.unit.engine.replay.planning.schema_versions import (
     CENTS,
     FIRST,
@@ -215,6 +216,7 @@ async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(w
 
 
 async def test_framed_keys_get_other_ids_and_partitions_in_another_registry(world):
+    add_keyed_source(world)
     here, there = add_registries(world, keyFraming="Confluent")
     register(here, "source-key", "string")
     register(there, "target-value", FIRST, SECOND)

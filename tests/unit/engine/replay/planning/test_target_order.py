@@ -154,7 +154,8 @@ async def test_an_earlier_part_is_refused_while_a_later_one_is_running(world):
 async def test_a_failed_replay_does_not_continue_after_a_producer_has_written_newer_records(world):
     put_topic(world, schema=SAID)
     await leave_failed_replay(world, 50, 50, 50)
-    write_records(world, 1, hours_ago(1), "target")
+    write_records(world, 1, NOW, "target")
+    world.now += timedelta(hours=1)
     world.job.apply(validation={})
 
     await world.job.reconcile()
