@@ -218,7 +218,6 @@ async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(w
 async def test_framed_keys_get_other_ids_and_partitions_in_another_registry(world):
     add_keyed_source(world)
     here, there = add_registries(world, keyFraming="Confluent")
-    add_source(world, "source", [(None, b"{}")])  # the usual records have one key in every partition
     register(here, "source-key", "string")
     register(there, "target-value", FIRST, SECOND)
     assert "register the keys' schemas in subject target-key" in await plan(world, target=TRANSLATE)
