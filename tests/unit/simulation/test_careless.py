@@ -12,6 +12,8 @@ LATE_RECORD = {"end": "time", "late": "behind large records"}
 RISKS = [
     (OLD_RECORDS, "ShortRetention", "expired"),
     ({"deleted": "beyond the start", "start": "offset"}, "StartDeleted", "deleted"),
+    ({"deleted": "beyond the start", "start": "time", "source": "forever"}, "StartDeleted", "deleted"),
+    ({"age": "months", "source": "30d", "start": "time"}, "StartDeleted", "deleted"),
     ({"undated": "in the middle", "start": "time"}, "UndatedRecords", "undated"),
     ({"target_partitions": "twice as many"}, "KeysSplit", "misplaced"),
     ({"partitions": 6, "grown": "in the middle", "by_key": True}, "KeysSplit", "reordered"),

@@ -6,6 +6,9 @@ next retention check. Only these effects, which somebody has requested or config
 - A record is outside of the range, doesn't match the filter, or belongs to an aborted transaction.
 - Compaction has removed a record from the source, or a copy from the target.
 - The user has chosen no start, and a record was deleted before the request or is past the source's own retention.
+- A client has deleted the first records of a range by time, in a source whose retention would explain a deleted
+  beginning without reaching the range. These replays are counted.
+- A migration drops a field that the target's schema has removed without adding another.
 - A new ``runId`` repeats the records that the replay of the same name has copied, or follows them with older ones.
 - Two different filters both select a record, and only its content shows that. These replays are counted.
 - A key is in two partitions of a source that grew, and a target with the same layout mirrors that.

@@ -12,8 +12,9 @@ PROMISES = {
     "altered": "a completed replay has altered nothing",
 }
 """The promise that each harm breaks."""
-SELECTED_TWICE = "selected by two filters"
-"""The effect of two replays whose filters overlap only by the content of records. The user has asked for both."""
+SELECTED_TWICE, DELETED_BY_CLIENT = "selected by two filters", "deleted by a client"
+COUNTED = frozenset({SELECTED_TWICE, DELETED_BY_CLIENT})
+"""Effects that somebody has requested, but that may surprise the user. Neither a spec nor a setting shows them."""
 
 
 class Inspection:
@@ -37,7 +38,7 @@ class Inspection:
         return any(one and one.cause == "retention" and one.time > self._requested for one in removals)
 
     def find_harms(self):
-        """The numbers of the affected records, by the keys of `PROMISES` and `SELECTED_TWICE`."""
+        """The numbers of the affected records, by the keys of `PROMISES` and by `COUNTED`."""
         entries, harms = self._topics.list_entries(self._topics.target), defaultdict(list)
         for harm, original in (*self._find_losses(entries), *self._find_revived(entries)):
             harms[harm].append(original.number)
@@ -66,19 +67,29 @@ class Inspection:
             was_deleted = removal is not None and removal.time <= self._requested
             if original.number in kept or (removal and removal.cause == "compaction"):
                 continue
-            if not has_start and (was_deleted or (original.number in copied and self._is_past_retention(original))):
+            if not has_start and (
+                was_deleted or (original.number in copied and self._is_past_retention(original.time))
+            ):
                 continue
             if original.number in copied:
                 yield "expired", original
             elif was_deleted:
-                yield "deleted", original
+                yield DELETED_BY_CLIENT if self._looks_like_expiry(removal) else "deleted", original
             else:
                 yield "undated" if original.record.timestamp == NO_TIMESTAMP else "skipped", original
 
-    def _is_past_retention(self, original):
+    def _read_source_retention(self):
         source = self._simulation.kafka.topics[self._topics.source]
         is_limited = source.setting("cleanup.policy") == "delete" and source.number("retention.ms") >= 0
-        return self._simulation.now - original.time > (source.number("retention.ms") / 1000 if is_limited else math.inf)
+        return source.number("retention.ms") / 1000 if is_limited else math.inf
+
+    def _is_past_retention(self, time):
+        return self._simulation.now - time > self._read_source_retention()
+
+    def _looks_like_expiry(self, removal):
+        """Whether a client has left the log as the expiry of records from before the range would have."""
+        is_possible = self._read_source_retention() < math.inf and not self._is_past_retention(self._request.since)
+        return removal.cause == "DeleteRecords" and is_possible
 
     def _find_revived(self, entries):
         """The tombstones of the range without which a compacted target keeps a deleted key."""
@@ -158,4 +169,5 @@ class Inspection:
         if original.order is None or copy.value is None:
             return copy.value != original.record.value
         read = self._topics.values.read(copy.value)
-        return any(read.get(name) != value for name, value in original.order.items())
+        removed = {"note"} if self._situation.converts and self._situation.schema == "shortened" else set()
+        return any(read.get(name) != original.order[name] for name in original.order.keys() - removed)

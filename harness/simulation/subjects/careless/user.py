@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.careless.harms import PROMISES, SELECTED_TWICE, Inspection
+from harness.simulation.subjects.careless.harms import COUNTED, DELETED_BY_CLIENT, PROMISES, SELECTED_TWICE, Inspection
 from harness.simulation.subjects.careless.requests import list_requests
 from harness.simulation.subjects.careless.situations import complete_situation, draw_situation
 from harness.simulation.subjects.careless.topics import DAY, TopicPair
@@ -17,7 +17,7 @@ _OVERRIDES = {"ordering": "AcceptReordering", "runId": "anyway"}
 """The causes of a refusal that aren't codes for ``accept``, by the field that overrides them."""
 _HARMS_OF_CAUSE = {
     "ShortRetention": {"expired"},
-    "StartDeleted": {"deleted"},
+    "StartDeleted": {"deleted", DELETED_BY_CLIENT},
     "UndatedRecords": {"undated"},
     "EmptyUndatedRange": {"undated"},
     "KeysSplit": {"misplaced", "reordered"},
@@ -93,7 +93,7 @@ class CarelessUser(Subject):
         simulation.skip(_RETENTION_CHECK_SECONDS, looks=1)
         harms = inspection.find_harms()
         agreed = {harm for cause in causes for harm in _HARMS_OF_CAUSE.get(cause, ())}
-        for harm in sorted(harms.keys() - agreed - {SELECTED_TWICE}):
+        for harm in sorted(harms.keys() - agreed - COUNTED):
             self._violate(PROMISES[harm], attempt, f"{harm}: the records {harms[harm][:10]}; ")
         return Outcome(causes, "Completed", harms)
 
@@ -190,8 +190,8 @@ class CarelessUser(Subject):
                 is_justified = not _HARMS_OF_CAUSE.get(cause, set()).isdisjoint(outcome.harms)
                 counts[f"refused for {cause}"] += 1
                 counts[f"refused for {cause}, harmless"] += has_result and not is_justified
-        elif SELECTED_TWICE in outcome.harms:
-            counts[f"completed with records {SELECTED_TWICE}"] += 1
+        else:
+            counts.update(f"completed with records {effect}" for effect in outcome.harms)
 
     def _violate(self, check, attempt, details=""):
         self.simulation.violate(check, f"{details}{attempt.spec} is {attempt.phase}: {attempt.words}")
