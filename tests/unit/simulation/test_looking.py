@@ -173,3 +173,25 @@ def test_a_person_without_a_user_reads_with_the_secret_that_was_named_and_with_n
         simulation.traffic.write(name="orders", age="now", end=None)
         simulation.secret_logins.look(maker=maker, name="orders")
         assert [one.type for one in simulation.notices if one.source == "command"][-3:] == ["0", "0", "0"]
+
+
+def test_a_user_that_may_only_write_is_kept_from_writing_an_expired_record(tmp_path):
+    with story("looking", 1) as simulation:
+        acls = [{"resource": "Topic", "name": "daily", "operations": ["Write"]}]
+        user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        simulation.apply("User", "shop", "writer", user)
+        apply_topic(simulation, "daily", {"partitions": 1, "config": {"retention.ms": "1d"}})
+        simulation.wait(8)
+        line = {"value": "late", "timestamp": simulation.kafka.now_ms() - 60 * 3_600_000}
+        (file := tmp_path / "lines").write_text(json.dumps(line))
+        words = "topic", "produce", "daily", "--input", "json", "--file", str(file), "-n", "shop", "--user", "writer"
+        (log,) = simulation.kafka.topics["daily"].partitions
+
+        rejected = simulation.command(*words)
+
+        assert (rejected.exit_code, log.end) == (1, 0)
+        assert "retention to 4d" in rejected.stderr
+
+        accepted = simulation.command(*words, "--accept", "ShortRetention")
+
+        assert (accepted.exit_code, log.end) == (0, 1)

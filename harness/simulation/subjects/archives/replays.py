@@ -50,7 +50,9 @@ class ArchiveReplays(Subject):
         read = {"topic": source, "archive": {"name": ARCHIVE.name}, "range": _RANGES[span]}
         spec = {"source": read | ({"onExpired": "Skip"} if skips else {}), "target": {"topic": key.name}}
         self.all.append(ArchiveReplay(key, source, span, simulation.kafka, simulation.now))
-        simulation.kafka.create_topic(key.name, MOST_PARTITIONS, {"retention.ms": "-1"})
+        # Keys keep their partition numbers, so the target needs as many partitions as the source had last.
+        named = [one.topic for one in self._history.topics.values() if one.topic.name == source]
+        simulation.kafka.create_topic(key.name, len(named[-1].partitions) if named else 1, {"retention.ms": "-1"})
         simulation.apply(*key, {"clusterRef": CLUSTER_REF, **spec, **_OPTIONS[option]})
 
     def list_sources_in_use(self):
