@@ -25,11 +25,11 @@ from sluice.observability.metrics import Labels
 from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
 from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.records.partitioner_inference import HASHES
 from sluice.plan.text import format_count
 from sluice.plan.topic.delivery import REPLICATED, assess_replication, assess_writers
 from sluice.plan.topic.partitioners import (
     CUSTOM_VERDICT,
-    HASHES,
     DeliveryVerdict,
     WriterTally,
     assess_keys,

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final
 
-from sluice.api.body import spec_of, status_of
+from sluice.api.body import Body, spec_of, status_of
 from sluice.manifests.workers import FINAL_EXIT_CODES, OUTAGE_EXIT_CODES, WORKER_CONTAINER
 from sluice.plan.text import format_occurrences
 from sluice.plan.workers.pods import (
@@ -140,6 +140,7 @@ def _explain(pod: Pod) -> str:
 
 
 def _describe_limit(pod: Pod) -> str:
-    worker = next((one for one in spec_of(pod).get("containers") or () if one["name"] == WORKER_CONTAINER), {})
+    containers = spec_of(pod).get("containers") or ()
+    worker: Body = next((one for one in containers if one["name"] == WORKER_CONTAINER), {})
     limit = ((worker.get("resources") or {}).get("limits") or {}).get("memory")
     return f", which has a limit of {limit}," if limit else ""
