@@ -16,8 +16,10 @@ def _empty(simulation, *partitions):
         )
 
 
-def _make_spec(chosen, **fields):
-    return {"source": {"topic": "orders", "range": chosen}, "target": {"topic": "copy"}, **fields}
+def _make_spec(chosen, on_expired="Fail", **fields):
+    """A copy into a target that has newer records."""
+    source = {"topic": "orders", "range": chosen, "onExpired": on_expired}
+    return {"source": source, "target": {"topic": "copy"}, "ordering": "AcceptReordering", **fields}
 
 
 @pytest.mark.parametrize(
@@ -32,7 +34,9 @@ def test_a_deleted_record_hides_nothing_that_the_target_has(fields, counter):
         deleted, _ = kafka.produce("copy", 0, NewRecord(b"a"), NewRecord(b"z", timestamp=1))
         kafka.delete_records("copy", 0, deleted.offset + 1)
         kafka.produce("copy", 0, NewRecord(b"new key", b"{}", ((PLACE, f"orders/0/{record.offset}"),)))
-        simulation.copying.copy(spec=_make_spec({"from": {"time": write_time(now_ms)}, "partitions": [0]}, **fields))
+        simulation.copying.copy(
+            spec=_make_spec({"from": {"time": write_time(now_ms)}, "partitions": [0]}, "Skip", **fields)
+        )
         progress = simulation.copying.last.attempt.status["progress"]
         assert (progress["records"], progress[counter]) == (0, 1)
 
@@ -76,7 +80,7 @@ def test_a_copy_says_that_all_records_of_one_partition_are_deleted(start):
         for partition in (3, 4):
             simulation.kafka.produce("orders", partition, b"{}")
         _empty(simulation, 4)
-        spec = _make_spec({"from": start, "partitions": [3, 4]}, target={"topic": "wide"})
+        spec = _make_spec({"from": start, "partitions": [3, 4]}, "Skip", target={"topic": "wide"})
         simulation.copying.copy(spec=spec)
         assert "Kafka had already deleted the beginning of the range" in simulation.copying.last.attempt.message
 
@@ -90,7 +94,7 @@ def test_a_copy_by_time_says_that_its_beginning_is_deleted_if_the_log_starts_in_
         kafka.clean()
         simulation.copying.topics.delete_records("orders", 0, first.offset + 1)
         kafka.set_config("orders", {"cleanup.policy": "delete"})
-        simulation.copying.copy(spec=_make_spec({"from": {"ago": "1h"}, "partitions": [0]}))
+        simulation.copying.copy(spec=_make_spec({"from": {"ago": "1h"}, "partitions": [0]}, "Skip"))
         assert "Kafka had already deleted the beginning of the range" in simulation.copying.last.attempt.message
 
 
