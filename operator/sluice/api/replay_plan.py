@@ -237,8 +237,8 @@ class ReplayPlan(Model):
     partitioners: dict[str, Partitioner] | None = Field(
         default=None,
         description=(
-            "With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target's Topic object. "
-            "Targets that aren't listed use `Murmur2`."
+            "With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target's Topic object, "
+            "or the partitioner that Sluice has inferred. Targets that aren't listed use `Murmur2`."
         ),
     )
     tombstone_targets: list[str] | None = Field(

@@ -226,7 +226,7 @@ class ReplayJobSpec(Model):
     ordering: Ordering = Field(
         default=Ordering.REFUSE,
         description=(
-            "What to do if the target is compacted or has active producers, so that the replay would write old values "
+            "What to do if the target has newer records or active producers, so that the replay would write old values "
             "after newer ones. `Refuse` refuses the replay. `AcceptReordering` copies all records. `SkipSuperseded` "
             "skips a record if the target contains a record with the same key and the same or a later timestamp."
         ),

@@ -158,7 +158,8 @@ class Target(Model):
         default=TargetPartitioning.PRESERVE,
         description=(
             "How a record's target partition is chosen. `Preserve` keeps the source partition's number. `ByKey` hashes "
-            "the key with `spec.partitioner` of the target's Topic (`Murmur2` by default), over the number of "
+            "the key with `spec.partitioner` of the target's Topic, or with the partitioner that the "
+            "records show, over the number of "
             "partitions that the target has when the plan is made. A record without a key goes to its source "
             "partition's number modulo the target's partition count. `Explicit` uses `partition` or `partitions`."
         ),

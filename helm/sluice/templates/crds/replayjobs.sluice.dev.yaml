@@ -789,9 +789,10 @@ spec:
                     x-kubernetes-list-type: map
                   partitioning:
                     description: How a record's target partition is chosen. `Preserve` keeps the source partition's number.
-                      `ByKey` hashes the key with `spec.partitioner` of the target's Topic (`Murmur2` by default), over the
-                      number of partitions that the target has when the plan is made. A record without a key goes to its source
-                      partition's number modulo the target's partition count. `Explicit` uses `partition` or `partitions`.
+                      `ByKey` hashes the key with `spec.partitioner` of the target's Topic, or with the partitioner that the
+                      records show, over the number of partitions that the target has when the plan is made. A record without
+                      a key goes to its source partition's number modulo the target's partition count. `Explicit` uses `partition`
+                      or `partitions`.
                     enum:
                     - Preserve
                     - ByKey
@@ -1389,7 +1390,7 @@ spec:
                     choose another'
                   rule: '!has(self.deadLetterTopic) || !self.deadLetterTopic.startsWith(''__'') && !self.deadLetterTopic.startsWith(''sluice-'')'
               ordering:
-                description: What to do if the target is compacted or has active producers, so that the replay would write
+                description: What to do if the target has newer records or active producers, so that the replay would write
                   old values after newer ones. `Refuse` refuses the replay. `AcceptReordering` copies all records. `SkipSuperseded`
                   skips a record if the target contains a record with the same key and the same or a later timestamp.
                 enum:
@@ -2409,7 +2410,7 @@ spec:
                       type: string
                     type: object
                     description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target''s
-                      Topic object. Targets that aren''t listed use `Murmur2`.'
+                      Topic object, or the partitioner that Sluice has inferred. Targets that aren''t listed use `Murmur2`.'
                   tombstoneTargets:
                     items:
                       type: string
