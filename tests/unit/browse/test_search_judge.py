@@ -34,7 +34,8 @@ def test_drawn_keys_and_texts_are_found_exactly_where_they_are() -> None:
     for number in range(300):
         pairs = [tuple(draw().encode() if chance.random() < 0.8 else None for _ in "kv") for _ in range(12)]
         keys, text = [draw() for _ in range(chance.choice((0, 1, 4, 5, 9)))], chance.choice((None, draw(1)))
-        found = judge([(key, value) for key, value in pairs], SearchSelection(keys=keys, text=text), codec=number % 5)
+        selection = SearchSelection(keys=[f"0x{key.encode().hex()}" for key in keys], hex=bool(keys), text=text)
+        found = judge([(key, value) for key, value in pairs], selection, codec=number % 5)
         assert [(record.offset, record.timestamp) for some in found for record in some.records] == [
             (offset, None)
             for offset, (key, value) in enumerate(pairs)

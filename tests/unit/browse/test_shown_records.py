@@ -143,6 +143,8 @@ def test_any_key_header_and_value_without_a_schema(seed):
 
         word, is_hex = copy_word(format_key(shown.key))
         asked = {"where": "key == null"} if record.key is None else {"keys": [word], "hex": is_hex}
+        if record.key == b"":  # an empty flag is taken for an unset variable
+            asked = {"keys": ["0x"], "hex": True}
         if word.startswith("0x") and not is_hex:  # a text that looks like bytes, in a topic that has bytes too
             asked = {"where": f"key == {json.dumps(word)}"}
         assert topic.search(**asked) == [one.offset for one in topic.records if one.key == record.key]

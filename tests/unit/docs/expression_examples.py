@@ -155,6 +155,7 @@ EXAMPLES = {
     "has(value.note)": [Selects({"note": None}, True, NOTED), Selects({}, False)],
     "value.note != null": [Selects({"note": ""}, True, NOTED), Selects({"note": None}, False, NOTED)],
     'value.note == ""': [Selects({"note": note}, not note, avro(note="string")) for note in ("", " ")],
+    "value == null": [Selects(None, True), Selects({}, False)],
     "key == null": [Selects({}, True), Selects({}, False, key=b"")],
     'valueText.contains("Lisbon")': [Selects({"to": "Lisbon"}, True), Selects(None, False)],
     "timestamp >= timestamp('2026-11-01T00:00:00Z')": [Selects({}, True), Selects({}, False, time=NOVEMBER - 1)],

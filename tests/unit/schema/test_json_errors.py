@@ -10,8 +10,8 @@ import pytest
 
 from sluice.schema import json_errors
 from sluice.schema.format_interface import MisfitError
-from tests.unit.schema.test_json_properties import DRAFTS, SCALARS, draw_schema, draw_value
-from tests.unit.schema.test_json_schema import DRAFT_4, DRAFT_7, INTEGER, TEXT, compiled, record
+from tests.unit.schema.json_drawing import DRAFTS, SCALARS, draw_schema, draw_value
+from tests.unit.schema.json_schemas import DRAFT_4, DRAFT_7, INTEGER, TEXT, compiled, record
 
 ARGUMENTS = {"type": "array", "items": {"$ref": "#/definitions/filter"}}
 BRANCHES = [*(record("op", "args", op={"enum": [op]}, args=ARGUMENTS) for op in ("and", "or", "not")), INTEGER]

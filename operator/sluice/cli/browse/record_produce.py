@@ -29,7 +29,7 @@ from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, NewRecord, RecordParser
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.records.record_expiry import EXPIRY_CONFIGS, RecordExpiry
+from sluice.plan.records.record_expiry import EXPIRY_CONFIGS, TopicExpiry
 from sluice.plan.text import format_count, join_some
 from sluice.schema.schema_text_and_versions import make_text
 
@@ -110,7 +110,7 @@ async def _make_guard(
 ) -> ProduceGuard:
     """The checks of the records for a topic. Only JSON lines can have timestamps for which its retention matters."""
     config = await _read_retention(session, topic.name, resource) if given.is_json else {}
-    expiry = RecordExpiry.of(config, int(time.time() * 1000))
+    expiry = TopicExpiry.of(config, int(time.time() * 1000))
     if expiry is None:
         return ProduceGuard(topic.name, given.accept)
     places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]

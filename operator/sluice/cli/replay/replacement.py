@@ -51,7 +51,7 @@ async def create_or_replace(kube: Kube, body: Mapping[str, Any]) -> None:
 
 
 def _name_replaceable(found: Mapping[str, Any]) -> str | None:
-    """What a ReplayJob is, if a command may replace it; otherwise None."""
+    """The noun for a ReplayJob that a command may replace; otherwise None."""
     if found["spec"].get("dryRun"):
         return "dry run"
     return "refused replay" if status_of(found).get("phase") == ReplayPhase.REFUSED else None

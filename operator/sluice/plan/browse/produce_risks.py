@@ -6,7 +6,7 @@ from sluice.api.produce_risks import ProduceRisk
 from sluice.plan.browse.produce_input_mistakes import describe_timestamp_in_seconds
 from sluice.plan.browse.produce_partition_choice import KeyPlacer
 from sluice.plan.browse.record_input import InputLineError, NewRecord
-from sluice.plan.records.record_expiry import RecordExpiry
+from sluice.plan.records.record_expiry import TopicExpiry
 
 
 class ProduceGuard:
@@ -20,7 +20,7 @@ class ProduceGuard:
         self,
         topic: str,
         accepted: Collection[ProduceRisk] = (),
-        expiry: RecordExpiry | None = None,
+        expiry: TopicExpiry | None = None,
         protected: Iterable[int] = (),
     ) -> None:
         self._topic, self._accepted, self._expiry = topic, accepted, expiry

@@ -31,14 +31,14 @@ def format_age(time_ms: int, now_ms: int) -> str:
 
 
 @dataclass(frozen=True)
-class RecordExpiry:
+class TopicExpiry:
     """The retention of a topic, at the time at which records are written to it."""
 
     retention_ms: int
     now_ms: int
 
     @classmethod
-    def of(cls, config: Mapping[str, str], now_ms: int) -> RecordExpiry | None:
+    def of(cls, config: Mapping[str, str], now_ms: int) -> TopicExpiry | None:
         """The expiry of a topic with these `EXPIRY_CONFIGS`; None if the timestamps of new records don't matter."""
         retention_ms = read_limit(config, "retention.ms")
         keeps_timestamps = config.get("message.timestamp.type", "CreateTime") == "CreateTime"

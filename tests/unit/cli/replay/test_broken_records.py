@@ -62,7 +62,8 @@ def test_watch_and_report_count_broken_records_apart_and_the_ledger_keeps_the_co
         if b'"completed"' in (record.value or b"")
     ]
     restored = LedgerEntry.from_json("fix", stored.decode()).apply_counts(ReplayProgress.model_validate(NOTHING_DONE))
-    assert (restored.unevaluated, restored.manifest()["expressionProblems"]) == (12, progress["expressionProblems"])
+    without_quotations = [problem | {"reason": "(redacted)"} for problem in progress["expressionProblems"]]
+    assert (restored.unevaluated, restored.manifest()["expressionProblems"]) == (12, without_quotations)
 
 
 def test_the_printed_command_lists_the_records_that_were_counted(shop):

@@ -1,29 +1,9 @@
 """``topic produce`` puts a key where the topic's writers do."""
 
-import zlib
-
 import pytest
-from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import Partitioner
-from sluice.kafka.records.key_partition import hash_key
-from sluice.plan.browse.produce_partition_choice import KeyPlacer
-from sluice.plan.browse.raw_record import RawRecord
-
-KEYS = [b"customer-%d" % number for number in range(1, 41)]
-
-
-def java(key, partitions=6):
-    return (murmur2(key) & 0x7FFFFFFF) % partitions
-
-
-def librdkafka(key):
-    return zlib.crc32(key) % 6
-
-
-def look_at(places, declared=None):
-    sample = None if places is None else [RawRecord(at, 0, 0, key, b"") for key, at in places]
-    return KeyPlacer(6, declared, sample, hash_key)
+from tests.unit.plan.browse.placed_keys import KEYS, java, librdkafka, look_at
 
 
 @pytest.mark.parametrize(

@@ -6,12 +6,12 @@ from sluice.api.choices import Partitioner
 from sluice.api.produce_risks import ProduceRisk
 from sluice.plan.browse.produce_risks import ProduceGuard
 from sluice.plan.browse.record_input import InputLineError, NewRecord
-from sluice.plan.records.record_expiry import RecordExpiry
-from tests.unit.plan.browse.test_key_places import KEYS, java, librdkafka, look_at
+from sluice.plan.records.record_expiry import TopicExpiry
+from tests.unit.plan.browse.placed_keys import KEYS, java, librdkafka, look_at
 
 DAY_MS = 86_400_000
 NOW_MS = 1_800_000_000_000
-WEEK = RecordExpiry(7 * DAY_MS, NOW_MS)
+WEEK = TopicExpiry(7 * DAY_MS, NOW_MS)
 OLD = NewRecord(1, None, b"v", timestamp=NOW_MS - 30 * DAY_MS)
 
 

@@ -38,6 +38,7 @@ NOT_OUT_OF_RECORDS = {
         "deadLetterTopicId",
         "partitioners",
         "residency",
+        "tombstoneTargets",
         "warnings",
         "warningCodes",
     },

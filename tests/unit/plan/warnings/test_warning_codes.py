@@ -15,6 +15,7 @@ from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.records.offset_at_time import OlderRecords
+from sluice.plan.records.record_expiry import TopicExpiry
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.plan_input import Incarnation
@@ -43,6 +44,7 @@ SAMPLES = {
     "Places": [PLACE],
     "Sequence[TopicPartition]": [PLACE],
     "KeyPlacement": KeyPlacement(3, None),
+    "TopicExpiry": TopicExpiry(86_400_000, 1_795_521_600_000),
     "OlderRecords": OlderRecords(20, 0, 1),
     "SchemaDifference": DIFFERENCE,
     "Sequence[SchemaDifference]": [DIFFERENCE],

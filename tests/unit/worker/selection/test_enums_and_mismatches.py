@@ -50,5 +50,5 @@ def test_the_result_says_in_how_many_records_types_differed_and_where():
     assert list(describe_problems(problems, included=False)) == [
         "1 record was left out, because the expression can't be evaluated for it: 1 is missing a field (MissingField)",
         "in 2 records, the expression compares values of different types, which are never equal, such as at offset 3"
-        " of partition 3: value.id == '17' compares int with string",
+        " of partition 3: ‟value.id == '17' compares int with string”",
     ]

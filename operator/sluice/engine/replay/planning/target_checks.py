@@ -25,7 +25,7 @@ from sluice.engine.runtime.topic_policies import find_topic_objects
 from sluice.kafka.errors import name_cluster_in_errors
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.records.partitioner_inference import KeySample
-from sluice.plan.records.record_expiry import RecordExpiry
+from sluice.plan.records.record_expiry import TopicExpiry
 from sluice.plan.replay.planning import pending_topics, target_retention
 from sluice.plan.replay.planning.key_placement import (
     SampledKeys,
@@ -159,7 +159,7 @@ class TargetChecks:
     async def _check_retention_of(self, source: _SourceCheck) -> list[ReplayWarning]:
         warnings = []
         for topic in source.written:
-            expiry = RecordExpiry.of(self._written[topic.name].config, round_to_ms(self._context.clock()))
+            expiry = TopicExpiry.of(self._written[topic.name].config, round_to_ms(self._context.clock()))
             if expiry is not None:
                 warnings += await self._check_age(source, topic, expiry)
         target = source.found.target
@@ -171,7 +171,7 @@ class TargetChecks:
         return warnings
 
     async def _check_age(
-        self, source: _SourceCheck, topic: TopicDescription, expiry: RecordExpiry
+        self, source: _SourceCheck, topic: TopicDescription, expiry: TopicExpiry
     ) -> list[ReplayWarning]:
         found = source.found
         cluster = cluster_key(self._job.spec.cluster_ref, self._job.namespace)

@@ -8,7 +8,7 @@ from sluice.api.replay_range import From, Range
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.records.record_expiry import EXPIRY_CONFIGS, RecordExpiry, read_limit
+from sluice.plan.records.record_expiry import EXPIRY_CONFIGS, TopicExpiry, read_limit
 from sluice.plan.replay.planning.selection import reads_target
 from sluice.plan.replay.planning.target import map_partitions
 from sluice.plan.text import describe_bytes
@@ -32,7 +32,7 @@ def spread_oldest(spec: ReplayJobSpec, target: TopicDescription, oldest: Mapping
 
 
 def list_expiring(
-    spec: ReplayJobSpec, source_config: Mapping[str, str] | None, expiry: RecordExpiry, oldest: Mapping[int, int]
+    spec: ReplayJobSpec, source_config: Mapping[str, str] | None, expiry: TopicExpiry, oldest: Mapping[int, int]
 ) -> dict[int, int]:
     """The entries of ``oldest``, by source partition, that have expired in a topic although the user expects them.
 
@@ -54,7 +54,7 @@ def _has_chosen_start(chosen: Range, number: int) -> bool:
 
 
 def warn_of_expiring(
-    topic: str, expiry: RecordExpiry, arriving: Mapping[int, int], protected: Collection[int]
+    topic: str, expiry: TopicExpiry, arriving: Mapping[int, int], protected: Collection[int]
 ) -> list[ReplayWarning]:
     """The warning if expired copies are ``arriving`` in partitions that aren't ``protected`` by a newer record."""
     lost = [time_ms for number, time_ms in arriving.items() if number not in protected]
@@ -83,7 +83,7 @@ def warn_of_overflow(
 
 
 @warning_sentence(WarningCode.SHORT_RETENTION)
-def warn_of_short_retention(topic: str, expiry: RecordExpiry, oldest_ms: int) -> str:
+def warn_of_short_retention(topic: str, expiry: TopicExpiry, oldest_ms: int) -> str:
     """Kafka deletes the copies for their age."""
     return f"the oldest records are {expiry.explain(topic, oldest_ms)}"
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.kafka_types import TopicPartition, TransactionDescription
-from sluice.plan.records.record_expiry import RecordExpiry
+from sluice.plan.records.record_expiry import TopicExpiry
 from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import target_warnings
@@ -312,7 +312,7 @@ def test_a_target_that_soon_deletes_the_records_is_told_of_in_the_end_and_with_t
     None
 ):
     three_hours_old = int((NOW - timedelta(hours=3)).timestamp() * 1000)
-    expiry = RecordExpiry(3_600_000, int(NOW.timestamp() * 1000))
+    expiry = TopicExpiry(3_600_000, int(NOW.timestamp() * 1000))
     plan = with_warnings(empty_plan(NOW), [warn_of_short_retention("target", expiry, three_hours_old)])
     assert "records are dated 2026-11-24T09:00:00Z, but topic target keeps records for 1 hour" in (
         describe_short_retention(plan) or ""
