@@ -64,10 +64,11 @@ async def test_a_replay_fails_if_its_positions_expire_and_the_documented_steps_c
     assert await whole(forgetful, target) == copied
     (frozen,), (reached,) = status["plan"]["partitions"], status["progress"]["positions"]
     left = {"partition": 0, "from": {"offset": reached}, "to": {"offset": frozen["end"]}}
+    await there.delete(again)
+    await there.settle(again)
+    remaining = {"topic": source, "range": {"partitions": [0], "overrides": [left]}}
     rest = await there.apply(
-        "ReplayJob",
-        "rest",
-        {"source": {"topic": source, "range": {"partitions": [0], "overrides": [left]}}, "target": {"topic": target}},
+        "ReplayJob", again.name, {"runId": "rest", "source": remaining, "target": {"topic": target}}
     )
     await started(there, rest)
     code, summary = await asyncio.to_thread((await pod(there, rest, tmp_path / "two", forgetful)).run)

@@ -39,8 +39,9 @@ from tests.support.plan_warnings import texts_of
 async def test_a_time_range_is_frozen_as_offsets(outside: World, kafka: KafkaCluster, tmp_path: Path) -> None:
     source, target = await topics(outside, 1)
     await asyncio.to_thread(fill, kafka, source, 5000)
-    bounds = {"from": {"time": "2013-01-01T00:26:41Z"}, "to": {"time": "2013-01-01T00:26:43Z"}, "latenessSeconds": 1}
-    spec = {"source": {"topic": source, "range": bounds}, "target": {"topic": target}}
+    bounds = {"from": {"time": "2013-01-01T00:26:41Z"}, "to": {"time": "2013-01-01T00:26:43Z"}}
+    shortcut = {"readToEnd": False, "latenessSeconds": 1}
+    spec = {"source": {"topic": source, "range": bounds | shortcut}, "target": {"topic": target}}
     key = await outside.apply("ReplayJob", "month", spec)
     status = await started(outside, key)
     assert status["plan"]["partitions"] == [{"partition": 0, "start": 1000, "end": 4000, "shard": 0}]

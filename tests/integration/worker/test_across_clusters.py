@@ -223,11 +223,16 @@ async def test_a_target_cluster_that_is_the_same_as_the_source_is_rejected(here:
 async def test_records_with_a_residency_are_copied_only_to_clusters_and_topics_in_the_same_regions(
     here: World, both: tuple[KafkaCluster, KafkaCluster]
 ) -> None:
+    name = "orders-eu"  # another test has copied the same records to the target's topic `orders`
+    made = await asyncio.to_thread(on_kafka, both[1], lambda admin: admin.create_topics([NewTopic(name, 2, 1, KEEP)]))
+    assert made == {name: None}
+    await asyncio.to_thread(wait_on_every_broker, both[1], name)
+    target = TO_OTHER | {"topic": name}
     held = {"topicName": ORDERS, "partitions": 2, "replicas": 1, "residency": ["eu"]}
     await here.apply("Topic", ORDERS, held)
-    assert "other has no spec.regions" in await refusal(here, await copy(here, TO_OTHER, "nowhere"))
+    assert "other has no spec.regions" in await refusal(here, await copy(here, target, "nowhere"))
     await here.apply("MessagingCluster", "other", {**external(both[1], "trust-other"), "regions": ["eu"]})
-    assert f"topic {ORDERS} has no spec.residency" in await refusal(here, await copy(here, TO_OTHER, "loose"))
-    await here.apply("Topic", "orders-other", {**held, "clusterRef": {"name": "other"}})
-    key = await copy(here, TO_OTHER, "within")
+    assert f"topic {name} has no spec.residency" in await refusal(here, await copy(here, target, "loose"))
+    await here.apply("Topic", "orders-other", {**held, "topicName": name, "clusterRef": {"name": "other"}})
+    key = await copy(here, target, "within")
     assert (await started(here, key))["plan"]["residency"] == ["eu"]
