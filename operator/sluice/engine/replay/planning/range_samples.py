@@ -5,6 +5,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 from sluice.api.replay import Mode, ReplayJobSpec
@@ -99,7 +100,8 @@ class RangeSampler:
         ranges = _spread(self._ranges, self._most)
         places: list[tuple[bytes | None, int]] = []
         try:
-            await self._collect_keys({place: offsets[:_OFFSETS] for place, offsets in ranges.items()}, places)
+            # Compaction may have left no record at the first offsets, so this window is the whole range.
+            await self._collect_keys(ranges, places)
             await self._collect_last_keys({place: offsets[_OFFSETS:] for place, offsets in ranges.items()}, places)
         except KafkaRefusedError:
             return None
@@ -124,14 +126,16 @@ class RangeSampler:
     async def _collect_keys(
         self, windows: Mapping[TopicPartition, range], places: list[tuple[bytes | None, int]], fetches: int = _FETCHES
     ) -> set[TopicPartition]:
-        """Add the keys of the copied records in the ``windows`` to ``places``. Return the partitions that have some."""
+        """Add the keys of the first copies in the ``windows`` to ``places``. Return the partitions that have some."""
         found = set()
+        seen: Counter[TopicPartition] = Counter()
 
         def note_keys(place: TopicPartition, batch: RecordBatch) -> bool:
-            for record in self._each_copied(place, batch, windows[place]):
+            for record in islice(self._each_copied(place, batch, windows[place]), _OFFSETS - seen[place]):
                 places.append((_read_key(record), place.partition))
                 found.add(place)
-            return False
+            seen[place] += min(batch.records, max(0, batch.next_offset - windows[place].start))
+            return seen[place] >= _OFFSETS
 
         await walk_ranges(self._read_at, windows, note_keys, fetches=fetches, size=_BYTES)
         return found

@@ -117,6 +117,25 @@ async def test_a_range_in_which_the_source_grew_is_copied_in_two_parts(world):
         assert await plan(world, uid=side, dryRun=True, **part) == "Planned"
 
 
+@pytest.mark.parametrize("growth", [False, True])
+async def test_keys_are_sampled_although_compaction_has_emptied_the_first_offsets(world, growth):
+    world.kafka.create_topic("old", 3, {"cleanup.policy": "compact"})
+    world.kafka.create_topic("new", 12)
+    for _ in range(2):
+        write_keys(world, "old", "Murmur2", [b"early-%d" % number for number in range(600)], EARLIER)
+    for partition in world.kafka.topics["old"].partitions:
+        partition.roll()
+    world.kafka.clean()
+    if growth:
+        world.kafka.add_partitions("old", 6)
+    write_keys(world, "old", "Murmur2", [b"late-%d" % number for number in range(1200)])
+
+    phase = await plan(world, **BY_KEY)
+
+    assert world.kafka.find_partition("old", 0).records()[0].offset > 100
+    assert phase == ("Refused" if growth else "Planned")
+
+
 async def test_a_redrive_places_keys_by_the_partitioner_that_its_grown_origin_shows(world):
     world.kafka.create_topic("orders", 6)
     write_keys(world, "orders", "CRC32", time=NOW - timedelta(hours=1))
