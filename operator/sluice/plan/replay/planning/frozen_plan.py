@@ -208,8 +208,11 @@ def refuse_risks(spec: ReplayJobSpec, planned: PlanResult) -> PlanResult:
     plan = planned.plan or planned.refused_plan
     if plan is None:
         return planned
+    if not plan.offsets:  # it has no values that could be misread
+        warnings = read_warnings(plan)
+        plan = with_warnings(plan, (one for one in warnings if one.code not in schema_conversion.SCHEMA_RISKS))
     refusal = explain_refusal(spec, [planned.refusal] if planned.refusal else [], read_warnings(plan))
-    return planned if refusal is None else PlanResult(None, refusal, refused_plan=plan)
+    return replace(planned, plan=plan) if refusal is None else PlanResult(None, refusal, refused_plan=plan)
 
 
 def _list_plan_warnings(
@@ -306,6 +309,8 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
 
 def explain_new_schema_risks(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) -> str | None:
     """The refusal of a plan whose topics' schemas have got a risk that the spec doesn't accept; or None."""
+    if not plan.offsets:
+        return None
     risks = schema_conversion.SCHEMA_RISKS
     if with_schemas_of(spec, plan, later) is plan:
         # Earlier releases only warned of these risks, and their plans remain valid.

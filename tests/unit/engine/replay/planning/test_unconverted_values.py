@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from tests.unit.engine.replay.replays import make_replay_world, put_topic
+from tests.unit.engine.replay.replays import make_replay_world, put_topic, write_records
 
 
 def make_protobuf(names, more=""):
@@ -80,3 +80,14 @@ async def test_a_copy_is_refused_if_the_target_gets_another_field_order_before_i
     await world.job.reconcile_until("Refused")
 
     assert "[ValuesUnconverted]" in world.job.message()
+
+
+async def test_a_copy_of_no_records_completes_whatever_the_schemas_are(monkeypatch):
+    nothing = {"source": {"topic": "source", "range": {"from": {"ago": "1h"}}}}
+    world = await plan_copy(monkeypatch, ORDER, REORDERED, nothing)
+    world.now += timedelta(hours=1)
+    write_records(world, 1, world.now)
+
+    await world.job.reconcile_until("Completed")
+
+    assert "ValuesUnconverted" not in world.job.status["plan"]["warningCodes"]
