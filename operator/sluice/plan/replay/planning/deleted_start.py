@@ -132,7 +132,7 @@ def warn_of_older_expired_records(partitions: str) -> str:
     """The topic was quiet before the range, so that no older record shows where the range begins."""
     return (
         f"no record from before the range remains in {partitions}. The topic's retention hasn't reached the range, so "
-        "the range is complete unless a client has deleted records"
+        "the range is complete unless a client has deleted records, or the retention used to be shorter"
     )
 
 

@@ -276,7 +276,7 @@ def describe_unread_offsets(plan: ReplayPlan) -> str | None:
     return (
         f"reading stops at offset {first.unread_from} of {where}{more}, because the records that Sluice sampled after "
         f"that point are all {later}. To check every remaining record for late arrivals, set "
-        "spec.source.range.readToEnd to true"
+        "spec.source.range.readToEnd to true. If the replay has already started, also increase latenessSeconds"
     )
 
 

@@ -98,7 +98,8 @@ def test_what_was_not_read_is_told_briefly_when_the_replay_is_done() -> None:
     assert describe_unread_offsets(plan) == (
         "reading stops at offset 10 of partition 0, and before the end of 1 more partition, because the records that "
         "Sluice sampled after that point are all later than 2026-12-23T00:00:00Z. To check every remaining record for "
-        "late arrivals, set spec.source.range.readToEnd to true"
+        "late arrivals, set spec.source.range.readToEnd to true. If the replay has already started, also increase "
+        "latenessSeconds"
     )
     whole = plan_replay(spec(DAY), [make_input(replace(looked_at, tail=RangeTail(10, certain=True)))], NOW).plan
     assert whole is not None
