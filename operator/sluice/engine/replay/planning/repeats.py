@@ -78,6 +78,32 @@ def _compare_specs(own: ReplayJobSpec, other: ReplayJobSpec) -> FilterOverlap:
     return summary.compare(summarize_filter(other.select, hash_murmur2, own.select))
 
 
+class FilterComparison:
+    """Compares a replay's filter with those of other replays. The HMAC key is read only for a deleted ReplayJob."""
+
+    def __init__(self, context: Context, job: ReplayJob) -> None:
+        self._context = context
+        self._job = job
+        self._hidden_filter: FilterSummary | None = None
+
+    async def compare(
+        self, entry: LedgerEntry, earlier: EarlierReplay, other_spec: ReplayJobSpec | None
+    ) -> FilterOverlap:
+        """Whether records can match both filters. ``other_spec`` is known while the other ReplayJob exists."""
+        job = self._job
+        if job.spec.select is None:
+            return FilterOverlap.CERTAIN
+        if other_spec is not None:
+            return await asyncio.to_thread(_compare_specs, job.spec, other_spec)
+        own = ReplayHashes.of(job.namespace, job.name, job.spec)
+        if entry.likeness is not None and entry.likeness.records == own.records:
+            return FilterOverlap.CERTAIN
+        if entry.filter is None:  # an earlier release has stored only how many records didn't match
+            return FilterOverlap.UNKNOWN if earlier.counts.filtered else FilterOverlap.CERTAIN
+        self._hidden_filter = self._hidden_filter or await hide_own_filter(self._context, job, Selection())
+        return entry.filter.compare(self._hidden_filter)
+
+
 class _RepeatSearch:
     """One comparison of a plan with the ledger. Targets and the HMAC key are read only if another replay overlaps."""
 
@@ -87,7 +113,7 @@ class _RepeatSearch:
         self._job = job
         self._plan = plan
         self._key = key
-        self._hidden_filter: FilterSummary | None = None
+        self._filters = FilterComparison(context, job)
         self._starts: Mapping[str, TargetStart] | None = None
 
     async def run(
@@ -147,24 +173,10 @@ class _RepeatSearch:
         if self._starts is None or not earlier.ended:
             self._starts = await self._read_target_starts()
         return RepeatFacts(
-            filters=await self._compare_filters(entry, earlier, other_spec),
+            filters=await self._filters.compare(entry, earlier, other_spec),
             emptied=frozenset(id_ for id_, start in self._starts.items() if start.has_lost_copies_of(earlier)),
             is_recognized=not (skips_by_provenance(spec) and entry.marked_as == ()),
         )
-
-    async def _compare_filters(
-        self, entry: LedgerEntry, earlier: EarlierReplay, other_spec: ReplayJobSpec | None
-    ) -> FilterOverlap:
-        job = self._job
-        if other_spec is not None:
-            return await asyncio.to_thread(_compare_specs, job.spec, other_spec)
-        own = ReplayHashes.of(job.namespace, job.name, job.spec)
-        if job.spec.select is None or (entry.likeness is not None and entry.likeness.records == own.records):
-            return FilterOverlap.CERTAIN
-        if entry.filter is None:  # an earlier release has stored only how many records didn't match
-            return FilterOverlap.UNKNOWN if earlier.counts.filtered else FilterOverlap.CERTAIN
-        self._hidden_filter = self._hidden_filter or await hide_own_filter(self._context, job, Selection())
-        return entry.filter.compare(self._hidden_filter)
 
     async def _read_target_starts(self) -> dict[str, TargetStart]:
         """The start of each target, by its id. Those that Sluice may not read are left out."""

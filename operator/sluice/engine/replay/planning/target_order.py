@@ -8,7 +8,7 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of
-from sluice.engine.replay.planning.changed_spec import hashes_of
+from sluice.engine.replay.planning.repeats import FilterComparison
 from sluice.engine.runtime.earlier_replays import compute_on_plan, find_spec, read_progress
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import KnownReplay
@@ -20,7 +20,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX, run_name
 from sluice.plan.replay.planning.earlier_replays import is_same_run, list_ranges, target_ids
 from sluice.plan.replay.planning.target import explain_compacted, is_cross_cluster
-from sluice.plan.replay.planning.target_order import ReplayOrder, explain_newer_record
+from sluice.plan.replay.planning.target_order import ReplayOrder, explain_newer_record, explain_unreadable_target
 
 _FETCHES: Final = 256
 """Fetches that the partitions of a target share, though each partition gets at least two."""
@@ -45,9 +45,8 @@ async def compare_with_replays(
     """Compare a plan with the other replays to its targets. The last arguments are ids, as in `ReplayOrder`."""
     key = ledger_key_of(job)
     wanted = [span for span in list_ranges(plan) if span.start < span.end]
-    order = ReplayOrder(
-        spec=job.spec, own=hashes_of(job), wanted=wanted, compacted=frozenset(compacted), filled=frozenset(filled)
-    )
+    order = ReplayOrder(spec=job.spec, wanted=wanted, compacted=frozenset(compacted), filled=frozenset(filled))
+    filters = FilterComparison(context, job)
     order.earlier.add(key)
     ledger = context.ledgers.open(admin)
     async with aclosing(ledger.find_replays(target_ids(plan), lambda other: other != key)) as entries:
@@ -57,7 +56,8 @@ async def compare_with_replays(
                 run = await read_progress(
                     context, admin, known, is_own=is_own, is_cross_cluster=is_cross_cluster(job.spec)
                 )
-                await compute_on_plan(run.entry.plan, order.add, run.earlier, find_spec(context, run.entry), is_own)
+                overlap = await filters.compare(run.entry, run.earlier, find_spec(context, run.entry))
+                await compute_on_plan(run.entry.plan, order.add, run.earlier, overlap, is_own)
     return order
 
 
@@ -69,7 +69,7 @@ async def explain_replaced_values(
         producers = await _list_producers(admin, [f"{run_name(key)}-" for key in earlier])
         foreign, unread = await _find_foreign(admin, logs, producers, {})
     except KafkaRefusedError:
-        return explain_compacted(spec, spec.target.topic)
+        return explain_unreadable_target(spec, spec.target.topic)
     return explain_compacted(spec, spec.target.topic) if foreign or unread else None
 
 
@@ -93,7 +93,7 @@ async def explain_newer_records(
             ends = {place: ranges[place][-_LAST_OFFSETS:] for place in unread}
             foreign, _ = await _find_foreign(admin, ends, producers, oldest)
     except KafkaRefusedError:  # nothing shows that replays have written the newer records
-        foreign = {place: newer[place].timestamp_ms or oldest[place] for place in ranges}
+        return explain_unreadable_target(spec, spec.target.topic)
     if not foreign:
         return None
     place = min(foreign)

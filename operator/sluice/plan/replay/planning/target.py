@@ -223,4 +223,5 @@ def explain_compacted(spec: ReplayJobSpec, target: str) -> str:
 def advise_ordering(spec: ReplayJobSpec) -> str:
     """The values of ``spec.ordering`` with which a refused replay can run."""
     advice = "if its consumers can handle reordered values, set spec.ordering to AcceptReordering"
-    return advice if spec.mode is Mode.REDRIVE else f"{advice}, or to SkipSuperseded to skip those old values"
+    can_skip = spec.mode is Mode.COPY and spec.target.partitioning is TargetPartitioning.PRESERVE
+    return f"{advice}, or to SkipSuperseded to skip those old values" if can_skip else advice

@@ -11,12 +11,12 @@ from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.earlier_replays import (
     CopiedRange,
     EarlierReplay,
-    ReplayHashes,
     index_ranges,
     may_reorder,
     pair_ranges,
     target_ids,
 )
+from sluice.plan.replay.planning.filter_overlap import FilterOverlap
 from sluice.plan.replay.planning.target import advise_ordering
 from sluice.plan.times import format_ms
 
@@ -33,7 +33,6 @@ class ReplayOrder:
     """
 
     spec: ReplayJobSpec
-    own: ReplayHashes
     wanted: list[CopiedRange]
     compacted: frozenset[str]
     filled: frozenset[str]
@@ -44,18 +43,15 @@ class ReplayOrder:
     def __post_init__(self) -> None:
         self._wanted = index_ranges(self.wanted)
 
-    def add(self, other: EarlierReplay, other_spec: ReplayJobSpec | None, is_own: bool) -> None:
-        """Compare with another replay, which ``is_own`` if it is an earlier spec of the same ReplayJob.
-
-        ``other_spec`` is known while that replay's object exists.
-        """
+    def add(self, other: EarlierReplay, filters: FilterOverlap, is_own: bool) -> None:
+        """Compare with another replay, which ``is_own`` if it is an earlier spec of the same ReplayJob."""
         left = () if is_own else other.left  # this replay takes over what an earlier spec has left
         done = [] if other.wrote_nothing else [span for span in other.done if span.targets & self.filled]
         has_compacted = bool(target_ids(other.plan) & self.compacted)
         if has_compacted:
             self._compare_in_compacted(other, done, left)
-        # Different filters are taken to select different keys, as when one customer is sent after another.
-        if not is_own and (has_compacted or not self._has_other_filter(other, other_spec)):
+        # Unless filters provably overlap, they are taken to select different keys, as for one customer after another.
+        if not is_own and (has_compacted or filters is FilterOverlap.CERTAIN):
             self._compare_order(other, done, left)
 
     def _compare_in_compacted(self, other: EarlierReplay, done: list[CopiedRange], left: Sequence[CopiedRange]) -> None:
@@ -87,11 +83,6 @@ class ReplayOrder:
         is_repeated = any(span.overlaps(theirs) for span, theirs in pair_ranges(self._wanted, spans))
         return all(span.source in sources for span in spans) and not is_repeated and not self._is_later(spans, plan)
 
-    def _has_other_filter(self, other: EarlierReplay, other_spec: ReplayJobSpec | None) -> bool:
-        has_filter = other_spec.select is not None if other_spec else other.counts.filtered > 0
-        is_alike = other.likeness is not None and other.likeness.records == self.own.records
-        return self.spec.select is not None and has_filter and not is_alike
-
 
 def _follows(span: CopiedRange, other: CopiedRange, plan: ReplayPlan | None) -> bool:
     """Whether ``span`` may have records after the last one of ``other``. It has none from after its ``plan``.
@@ -118,6 +109,14 @@ def explain_newer_record(spec: ReplayJobSpec, topic: str, partition: int, newer_
     return (
         f"topic {topic} has newer records than this replay, such as one from {format_ms(newer_ms)} in partition "
         f"{partition}, so old values would come after newer ones: copy to another topic, or, {advise_ordering(spec)}"
+    )
+
+
+def explain_unreadable_target(spec: ReplayJobSpec, topic: str) -> str:
+    """The reason to refuse a Copy if Sluice can't tell the records of replays from those of other producers."""
+    return (
+        f"Sluice isn't allowed to read topic {topic}, so it can't check whether old values would come after newer "
+        f"ones: grant Sluice's Kafka user the Read ACL on that topic, or, {advise_ordering(spec)}"
     )
 
 

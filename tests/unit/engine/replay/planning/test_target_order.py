@@ -13,7 +13,15 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.times import format_time
 from tests.unit.engine.replay.planning.failed_replays import SAID, delete, leave_failed_replay
-from tests.unit.engine.replay.replays import JOB, JobHandle, put_topic, write_records
+from tests.unit.engine.replay.replays import (
+    JOB,
+    LOGIN,
+    JobHandle,
+    deny_operator,
+    put_cluster,
+    put_topic,
+    write_records,
+)
 
 HOURS = {"early": (9, 6), "late": (6, 3)}
 
@@ -124,6 +132,42 @@ async def test_an_earlier_part_is_refused_after_another_replay_has_copied_a_late
 
     assert early.phase == "Refused"
     assert "ReplayJob ns/late copies or has copied later records" in early.message()
+
+
+@pytest.mark.parametrize(("keys", "phase"), [(["k", "other"], "Refused"), (["other"], "Planned")])
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_an_earlier_part_of_another_filter_is_refused_only_if_both_share_a_key(world, keys, phase, is_deleted):
+    add_table(world)
+    await copy_part(world, "late", "job", select={"key": {"exact": ["k"]}})
+    if is_deleted:
+        await delete(world)
+    early = apply_part(world, "early", select={"key": {"exact": keys}})
+
+    await early.reconcile()
+
+    assert early.phase == phase
+
+
+async def test_a_refusal_names_the_acl_that_would_show_who_wrote_the_newer_records(world):
+    write_records(world, 1, hours_ago(1), "target", [1])
+    put_cluster(world, LOGIN)
+    deny_operator(world, "Read", "Topic", "target")
+    world.job.apply()
+
+    await world.job.reconcile()
+
+    assert world.job.phase == "Refused"
+    assert "the Read ACL on that topic" in world.job.message()
+
+
+async def test_a_copy_by_key_is_not_advised_to_use_an_ordering_that_it_cannot_have(world):
+    write_records(world, 1, hours_ago(1), "target", [1])
+    world.job.apply(target={"topic": "target", "partitioning": "ByKey"})
+
+    await world.job.reconcile()
+
+    assert "AcceptReordering" in world.job.message()
+    assert "SkipSuperseded" not in world.job.message()
 
 
 async def test_of_two_parts_that_are_applied_together_the_later_one_waits(world):
