@@ -109,24 +109,28 @@ async def _make_guard(
     session: KafkaSession, topic: TopicDescription, resource: Topic | None, given: InputFlags
 ) -> ProduceGuard:
     """The checks of the records for a topic. Only JSON lines can have timestamps for which its retention matters."""
-    config = await _read_retention(session, topic.name, resource) if given.is_json else {}
+    if not given.is_json:
+        return ProduceGuard(topic.name, given.accept)
+    config = await _read_retention(session, topic.name, resource)
+    is_assumed = "retention.ms" not in config
+    config = {"retention.ms": str(_DEFAULT_RETENTION_MS), **config}
     expiry = TopicExpiry.of(config, int(time.time() * 1000))
     if expiry is None:
         return ProduceGuard(topic.name, given.accept)
     places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
     newer = await session.admin.each_offset(dict.fromkeys(places, expiry.kept_from_ms))
     protected = [place.partition for place, first in newer.found.items() if first.offset is not None]
-    return ProduceGuard(topic.name, given.accept, expiry, protected)
+    return ProduceGuard(topic.name, given.accept, expiry, protected, is_assumed=is_assumed)
 
 
 async def _read_retention(session: KafkaSession, topic: str, resource: Topic | None) -> Mapping[str, str]:
-    """A topic's `EXPIRY_CONFIGS`. Few Users may describe them, so the Topic and Kafka's default may have to do."""
+    """A topic's `EXPIRY_CONFIGS`. Few Users may describe them, so the Topic object may have to do."""
     with suppress(KafkaRefusedError):
         config = (await session.admin.describe_topic_configs({topic: EXPIRY_CONFIGS})).get(topic, {})
         return {key: one.value for key, one in config.items() if one.value is not None}
     applied = resource.status.retention if resource else None
-    retention_ms = applied.longest_ms if applied else _DEFAULT_RETENTION_MS
-    return {"retention.ms": str(retention_ms), **(resource.spec.config if resource else {})}
+    of_class = {"retention.ms": str(applied.longest_ms)} if applied else {}
+    return {**of_class, **(resource.spec.config if resource else {})}
 
 
 def _require_accepted_schema(topic: Topic, schemas: RecordSchemas) -> None:

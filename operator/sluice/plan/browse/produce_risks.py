@@ -14,6 +14,7 @@ class ProduceGuard:
 
     Attributes:
         protected: the partitions that have a record within the retention, behind which older records survive.
+        is_assumed: whether the retention is only Kafka's default, because the topic's own can't be read.
     """
 
     def __init__(
@@ -22,8 +23,11 @@ class ProduceGuard:
         accepted: Collection[ProduceRisk] = (),
         expiry: TopicExpiry | None = None,
         protected: Iterable[int] = (),
+        *,
+        is_assumed: bool = False,
     ) -> None:
         self._topic, self._accepted, self._expiry = topic, accepted, expiry
+        self.is_assumed = is_assumed
         self.protected = set(protected)
 
     def check(self, record: NewRecord, partition: int, placer: KeyPlacer) -> None:
@@ -48,7 +52,12 @@ class ProduceGuard:
         if self._expiry is None or partition in self.protected or not self._is_expired(record):
             return None
         loss = self._expiry.explain(self._topic, record.timestamp or 0)
-        return f"the input has records that are {loss}, or remove the time and timestamp fields"
+        problem = f"the input has records that are {loss}, or remove the time and timestamp fields"
+        if self.is_assumed:
+            problem += (
+                ". Sluice assumes Kafka's default retention, because you have no DescribeConfigs ACL for the topic"
+            )
+        return problem
 
 
 def _explain_partition(record: NewRecord, placer: KeyPlacer) -> str | None:

@@ -38,6 +38,12 @@ def test_an_expired_record_is_rejected_with_the_retention_that_it_needs():
     assert "--accept ShortRetention" in message
 
 
+def test_a_rejection_says_if_the_retention_could_not_be_read():
+    (message,) = list_rejected(ProduceGuard("orders", expiry=WEEK, is_assumed=True), [OLD])
+
+    assert "Sluice assumes Kafka's default retention" in message
+
+
 @pytest.mark.parametrize(
     ("guard", "before"),
     [
