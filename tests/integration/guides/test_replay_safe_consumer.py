@@ -94,7 +94,8 @@ class Shop:
         return dict((await reach_phase(self.here, key, "Completed"))["progress"])
 
     async def copy(self, name: str, source: str, target: str, provenance: str) -> int:
-        key = await apply(self.here, source, target, name, provenance=provenance, ordering="AcceptReordering")
+        repeating = {"ordering": "AcceptReordering", "accept": ["CopiedBefore"]}
+        key = await apply(self.here, source, target, name, provenance=provenance, **repeating)
         return int((await self.replay(key))["records"])
 
     async def redrive(self, name: str, **redrive: Any) -> dict[str, Any]:

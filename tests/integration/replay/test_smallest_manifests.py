@@ -9,6 +9,7 @@ import time
 import uuid
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -65,6 +66,7 @@ async def apply_topic(there: World, name: str, **spec: Any) -> None:
 
 async def await_refusal(there: World, key: Key) -> str:
     """The message of a refused replay that has no workers, after which the ReplayJob is deleted."""
+    there.now += timedelta(minutes=1)  # a refusal first waits for Topics that were applied with the ReplayJob
     status = await reach_phase(there, key, "Refused")
     assert (await job_of(there, key))[1] is None
     await there.delete(key)
