@@ -107,7 +107,7 @@ async def observe_replay(
     latest_accepted = _latest_time_for_all(targets, now)
     with name_cluster_in_errors(kafkas.source_label):
         log = archived.log if archived else source_admin
-        partitions = await _observe_partitions(log, job, ranges, latest_accepted, beside)
+        partitions = await _observe_partitions(log, job, ranges, latest_accepted, beside, now)
         unstable = [
             place for place in ranges if partitions[place.partition].stable < partitions[place.partition].latest
         ]
@@ -263,6 +263,7 @@ async def _observe_partitions(
     asked: Mapping[TopicPartition, AskedBounds],
     latest_taken: int | None,
     beside: int,
+    now: datetime,
 ) -> Mapping[int, SourcePartition]:
     """Look up the offsets and times that a plan needs in each source partition, for the bounds in ``asked``.
 
@@ -297,6 +298,9 @@ async def _observe_partitions(
     first_dated = await admin.offsets_for_times(dict.fromkeys(trimmed, 0)) if trimmed else {}
     at_first = {place: earliest[place] for place in from_ms if 0 < earliest[place] == starts[place].offset}
     lost_starts = await _find_lost_starts(admin, at_first, from_ms)
+    start_times = {place: starts[place].timestamp_ms or oldest_times.get(place) for place in from_ms}
+    halfway_ms = {place: (time + round_to_ms(now)) // 2 for place in at_first if (time := start_times[place])}
+    halfway = await admin.offsets_for_times(halfway_ms) if halfway_ms else {}
 
     # A lookup by time can't find records that have no timestamp, so search for those separately.
     bounds_at_time = {place: TimeBounds.of(earliest[place], starts[place].offset, stable[place]) for place in from_ms}
@@ -314,8 +318,9 @@ async def _observe_partitions(
             first_dated=first_dated[place].offset if place in first_dated else None,
             future=too_new[place].offset if place in too_new else None,
             has_undated=place in undated,
-            from_time_ms=starts[place].timestamp_ms,
+            from_time_ms=start_times.get(place),
             has_lost_start=place in lost_starts,
+            halfway=halfway[place].offset if place in halfway else None,
         )
         for place in places
     }

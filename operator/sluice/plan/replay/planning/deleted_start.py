@@ -20,6 +20,7 @@ from sluice.plan.warnings.start_warnings import warn_of_deleted_start
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _SKIP: Final = "To copy only the remaining records, set spec.source.onExpired to Skip"
+_BUSY_OFFSETS: Final = 100
 
 
 def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) -> dict[TopicPartition, DeletedRecords]:
@@ -83,7 +84,23 @@ def _has_lost_only_older(observed: PlanInput, partition: SourcePartition, since_
         if 0 <= int(config.get("retention.bytes", -1)) <= (partition.latest - partition.earliest) * largest_batch:
             return False
     shortest_ms = min((age for age in ages_ms if age >= 0), default=None)
-    return shortest_ms is not None and round_to_ms(now.replace(microsecond=0)) - shortest_ms <= since_ms
+    if shortest_ms is None:
+        return False
+    now_ms = round_to_ms(now.replace(microsecond=0))
+    kept_from_ms = now_ms - shortest_ms
+    return kept_from_ms <= since_ms and _may_have_been_quiet(partition, kept_from_ms, now_ms)
+
+
+def _may_have_been_quiet(partition: SourcePartition, kept_from_ms: int, now_ms: int) -> bool:
+    """Whether it is credible that a partition got no record between ``kept_from_ms`` and its first remaining one.
+
+    It isn't if the partition has been busy in two periods that are each shorter than that silence. More likely, its
+    retention was raised recently, or a client has deleted records.
+    """
+    if partition.halfway is None or partition.from_time_ms is None:
+        return True
+    is_busy = min(partition.halfway - partition.earliest, partition.latest - partition.halfway) >= _BUSY_OFFSETS
+    return not is_busy or partition.from_time_ms - kept_from_ms <= (now_ms - partition.from_time_ms) // 2
 
 
 def _find_complete_time(partitions: Sequence[SourcePartition]) -> str | None:

@@ -74,6 +74,8 @@ class SourcePartition:
         from_time: the first offset at or after the range's start time; None if no record is that late.
         from_time_ms: the timestamp at ``from_time``.
         has_lost_start: whether the first batch shows that a client has deleted records from the start time on.
+        halfway: the first offset in the second half of the time since the partition's first record; set only if
+            earlier records were deleted, and the range starts before that record.
         tail: the offset from which records are, or seem to be, later than the range's end time; None if there is none.
         oldest_ms: the timestamp of the range's first record.
         first_ms: the timestamp of the partition's first record; set only if no record is as late as the range.
@@ -99,6 +101,7 @@ class SourcePartition:
     has_undated: bool = False
     from_time_ms: int | None = None
     has_lost_start: bool = False
+    halfway: int | None = None
 
     def limit_to_times(self, start: int, end: int) -> tuple[int, int]:
         """A range that ends at a time, without the offsets that are only read to find late records."""

@@ -32,6 +32,20 @@ async def test_a_quiet_topic_whose_older_records_have_expired_is_copied(world):
     assert WarningCode.OLDER_RECORDS_EXPIRED in codes_of(world.job.status)
 
 
+async def test_raising_the_retention_of_a_busy_topic_does_not_hide_the_records_that_had_expired(world):
+    add_source(world, "source", 0)
+    for days in (10, 6, 1):
+        write_records(world, 100, world.now - timedelta(days=days), partitions=[0])
+    world.kafka.topics["source"].partitions[0].move_start(100, "retention")
+    world.kafka.set_config("source", {"retention.ms": str(30 * 86_400_000)})
+    world.job.apply(**read(**{"from": {"ago": "20d"}}))
+
+    await world.job.reconcile()
+
+    assert "spec.accept: [StartDeleted]" in world.job.message()
+    assert "start the range at 2026-11-18T00:00:01Z" in world.job.message()
+
+
 async def test_a_batch_of_the_range_that_a_client_has_cut_refuses_the_copy(world):
     write_old_and_new_batch(world)
     world.kafka.delete_records("source", 0, 15)

@@ -37,6 +37,19 @@ def test_a_quiet_topic_whose_retention_has_not_reached_the_range_is_copied(age):
     assert describe_curtailed_range(planned.plan) is None
 
 
+@pytest.mark.parametrize(
+    "partition",
+    [
+        pytest.param(replace(TRIMMED, halfway=890), id="one burst"),
+        pytest.param(replace(TRIMMED, halfway=500, from_time_ms=round_to_ms(NOW - timedelta(days=6))), id="a day off"),
+    ],
+)
+def test_a_topic_that_is_written_in_bursts_or_with_pauses_counts_as_quiet(partition):
+    planned = judge({"from": {"ago": "7d"}}, partition)
+
+    assert planned.refusal is None
+
+
 def test_a_young_topic_is_copied_from_before_its_first_record_whatever_its_retention():
     planned = judge({"from": {"ago": "300d"}}, replace(TRIMMED, earliest=0, from_time=0))
 
@@ -67,6 +80,7 @@ def test_a_start_before_the_retention_is_refused_with_the_time_from_which_the_ra
         pytest.param({"config": WEEK | {"cleanup.policy": "compact"}}, id="retention doesn't apply"),
         pytest.param({"config": WEEK | {"retention.bytes": "1000000"}}, id="a size limit"),
         pytest.param({"partition": replace(TRIMMED, has_lost_start=True)}, id="a batch that was cut"),
+        pytest.param({"partition": replace(TRIMMED, halfway=500)}, id="too busy to have been silent for days"),
         pytest.param({"archive_with_deleted": "Archive kafka/main"}, id="an archive has the records"),
         pytest.param({"source_keep_ms": DAY_MS}, id="consumed records are deleted"),
     ],
