@@ -92,7 +92,7 @@ def _run(theme, seed, list_acts, recorders=()):
     history = History(theme, seed)
     try:
         with story(theme, seed, recorders) as simulation:
-            history.notices, history.counts = simulation.notices, simulation.counts
+            history.notices, history.counts = simulation.notices, simulation.tallies
             history.recorders = {recorder.name: getattr(simulation, recorder.name) for recorder in recorders}
             for act in list_acts(simulation):
                 history.acts.append(act)

@@ -48,7 +48,7 @@ class Simulation(Region):
         regions: itself, and those of `add_region`.
         after_new_region: functions that get each region that is added.
         notices: all that users could read, in order.
-        counts: events that break no promise, but whose frequency matters.
+        tallies: events that break no promise, but whose frequency matters.
     """
 
     def __init__(self, subjects, seed):
@@ -58,7 +58,7 @@ class Simulation(Region):
         self._chance = random.Random(f"servers {seed}")  # noqa: S311 - it has to be repeatable
         self.kafkas = []
         self.notices = []
-        self.counts = Counter()
+        self.tallies = Counter()
         super().__init__(self, "kafka.example:9092")
         self.regions = [self]
         self.after_new_region = []

@@ -112,11 +112,14 @@ def test_a_command_describes_the_same_replay(replay, states, key):
 
 @pytest.mark.parametrize(("version", "index"), REPLAYS)
 def test_the_same_records_get_a_plan_with_the_same_hash(replay, states, key):
+    manifest = copy.deepcopy(replay["manifest"])
+    if manifest["spec"].get("target", {}).get("partitioning") == "ByKey":
+        manifest["spec"]["accept"] = ["KeysSplit"]  # the recorded topics' keys follow no partitioner
     with continue_state(states["before"]) as simulation:
         simulation.wait(2)
         simulation.loop.jump(replay["appliedAt"] - simulation.now)
 
-        simulation.apply_manifest(replay["manifest"], user="ann")
+        simulation.apply_manifest(manifest, user="ann")
 
         assert read_plan_hash(wait_for_phase(simulation, key, "AwaitingApproval")) == replay["planHash"]
 

@@ -1,6 +1,7 @@
 """The approver, the replay's report and the audit log all get the same description of a plan."""
 
 import json
+import re
 
 import pytest
 
@@ -43,7 +44,7 @@ def list_fact_lines(output):
 @pytest.mark.parametrize(
     "spec",
     [
-        {"select": {"key": {"exact": ["store-1"]}, "value": {"cel": "value.amount > 100"}}},
+        {"select": {"headers": [{"name": "test", "absent": True}], "latestPerKey": True}},
         {"target": {"topic": "fixed", "partitioning": "ByKey"}, "ordering": "AcceptReordering"},
         {"source": {"topic": "orders", "range": {"from": {"ago": "1h"}}}},
         {"source": {"topic": "orders", "range": {"overrides": [{"partition": 0, "from": {"ago": "1h"}}]}}},
@@ -66,15 +67,16 @@ def test_the_plan_and_both_reports_have_the_same_facts(shop, auditor, spec):
     assert list_fact_lines(shop.command("replay", "report", "shop/fix", *auditor).stdout) == facts
 
 
-def test_a_replay_of_one_key_is_recognizable_in_the_audit_table_and_the_reports_json(shop, auditor):
+def test_a_replay_of_one_key_has_the_same_hmac_in_the_audit_table_and_the_reports_json(shop, auditor):
     assert shop.command(*COPY, "--key", "store-1").exit_code == 0
     shop.wait(10)
 
     table = shop.command("audit", *auditor).stdout
     report = json.loads(shop.command("replay", "report", "shop/fix", *auditor, "-o", "json").stdout)
 
-    assert 'in 2 partitions; Range: from Earliest to Latest; Key: is "store-1"\n' in table
-    assert {"label": "Key", "text": 'is "store-1"'} in report["entries"][0]["plan"]
+    (hidden,) = re.findall(r'in 2 partitions; Range: from Earliest to Latest; Key: is "(hmac:\w+)"\n', table)
+    assert {"label": "Key", "text": f'is "{hidden}"'} in report["entries"][0]["plan"]
+    assert "store-1" not in table
 
 
 def test_the_plan_of_a_replay_without_a_filter_says_all_records(shop):

@@ -15,12 +15,12 @@ from harness.simulation.subjects.contracts.schemas import ORDERS
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.cel import expression_fix_suggestions, type_rules
-from sluice.engine.erasure import observation
 from sluice.engine.topic import delivery as sampling
 from sluice.engine.topic import record_batch_statistics
 from sluice.engine.topic import schemas as schema_step
 from sluice.kafka.schema_registry import RegistryClient
 from sluice.kafka.schema_registry_rate_limit import RegistryPace
+from sluice.plan.erasure.key_search import KeySearch
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
 from sluice.plan.topic.partitioners import DeliveryVerdict
@@ -202,7 +202,7 @@ _DEFECTS = {
     "a writer that doesn't fit is told": (sampling, "assess_writers", lambda *_: _KEPT, _sample("Plain", "declared")),
     "a misplaced key is told": (sampling, "assess_keys", lambda *_: _KEPT, _sample("Idempotent", "CRC32")),
     "a repair puts each key": (delivery, "choose_partitioners", lambda *_: {}, _repair("CRC32", "ExactlyOnce")),
-    "a key is erased under each": (observation, "_has_framed_keys", lambda _: False, _erase),
+    "a key is erased under each": (KeySearch, "match_key", lambda _, key, other, *__, **___: key == other, _erase),
 }
 
 

@@ -32,7 +32,8 @@ def test_a_rewind_in_a_deletion_window_needs_the_confirmation_of_repeats():
 def test_a_rewind_is_approved_while_its_consumers_run(change):
     with story("policies", 1) as simulation:
         simulation.running.rewind_running_group(to="time", change=change, death=2)
-        assert any(one.reason == "Approved" for one in simulation.notices)
+        # The operator may be killed before it publishes the Event about the approval.
+        assert any("is approved, so stop the consumers" in one.text for one in simulation.notices)
 
 
 def test_group_rewind_leads_from_the_question_over_the_approval_to_the_stop():

@@ -18,6 +18,7 @@ def simulation():
     with Simulation([ExternalCluster, ReplayWorkers], 1) as running:
         running.kafka.create_topic("orders", 1, KEEP)
         running.kafka.create_topic("found", 1, KEEP | {"cleanup.policy": "compact"})
+        running.kafka.produce("found", 0, NewRecord("a", "0"))
         running.kafka.produce("orders", 0, NewRecord("a", "1"), NewRecord("b", "2"))
         yield running
 

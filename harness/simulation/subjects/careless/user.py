@@ -179,7 +179,7 @@ class CarelessUser(Subject):
 
     def _count(self, outcome):
         """A refusal was harmless if the same request did no harm, and a cause was if it did none of that kind."""
-        counts, has_result = self.simulation.counts, outcome.phase == "Completed"
+        counts, has_result = self.simulation.tallies, outcome.phase == "Completed"
         counts["requests"] += 1
         if outcome.phase == "Refused":
             counts["refused as impossible"] += 1

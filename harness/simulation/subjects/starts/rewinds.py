@@ -41,7 +41,9 @@ class ExactRewinds(Subject):
         before = {place: max(0, len(logs[place].entries) - back) for place, back in _COMMITS[commits].items()}
         simulation.kafka.commit(group, before)
         time, time_ms = (None, None) if to in _GOALS else records.find_time(to)
-        rewind = {"group": group, "to": _GOALS.get(to) or {"time": time}, "topics": topics, "onlyBack": only_back}
+        rewind = {"group": group, "to": _GOALS.get(to) or {"time": time}, "onlyBack": only_back}
+        if topics:
+            rewind["topics"] = topics
         if how == "command" and scope != "some partitions":
             attempt, self.words = self._run_command(rewind, time or to)
         else:
@@ -85,7 +87,7 @@ class ExactRewinds(Subject):
         flags = [f"--to={goal}", "--name", name, "--yes", "-n", "shop", "--cluster", "kafka/demo"]
         if rewind["onlyBack"]:
             flags.append("--only-back")
-        flags += [f"--topic={one['topic']}" for one in rewind["topics"]]
+        flags += [f"--topic={one['topic']}" for one in rewind.get("topics", ())]
         spec = {"mode": "Rewind", "rewind": rewind}
         result, attempt = simulation.workers.create_by_command(name, spec, "group", "rewind", name, *flags)
         if attempt is None or result.exit_code != 0:
