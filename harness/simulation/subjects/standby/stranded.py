@@ -71,6 +71,10 @@ def apply_printed_replays(simulation, without=()):
     sites.await_ready(primary, _NEW_PRIMARY)
     printed = region.command("standby", "show", CLUSTER.name, "-n", CLUSTER.namespace, "--replays", "-o", "json")
     manifests = [one for one in json.loads(printed.stdout)["items"] if one["spec"]["source"]["topic"] not in without]
+    for spec in (manifest["spec"] for manifest in manifests):
+        old, new = (site.kafka.topics.get(spec["source"]["topic"]) for site in (primary, standby))
+        if old and new and len(new.partitions) > len(old.partitions):
+            spec["accept"] = ["KeysSplit"]  # the partitions that somebody has added have split the keys already
     if not all(map(region.apply_manifest, manifests)):
         simulation.violate(_COPIED, simulation.notices[-1])
     keys = list(map(key_of, manifests))
