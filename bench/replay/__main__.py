@@ -45,7 +45,12 @@ BROKER_CONFIG: Final = {
     "num.network.threads": "3",
     "num.io.threads": "8",
 }
-_REPLAYS: Final = {"sluice": replays.whole, "sluice-opened": replays.opened, "sluice-since": replays.since}
+_REPLAYS: Final = {
+    "sluice": replays.whole,
+    "sluice-opened": replays.opened,
+    "sluice-since": replays.since,
+    "sluice-until": replays.until,
+}
 _PEERS: Final = {"kcat": peers.kcat, "mirrormaker": peers.mirrormaker}
 _OVER_TLS: Final = "-tls"
 """The suffix in the names of contestants that use TLS."""

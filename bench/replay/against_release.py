@@ -1,15 +1,17 @@
 """``python -m bench.replay.against_release``: the worker's CPU time, with the current code and the previous release.
 
-Both take turns replaying the same topic over TLS, for a range that starts at a time. The result compares the medians
-of their runs, and isn't stored.
+Both take turns replaying the same topic over TLS, for a range that starts at a time, and for one that also ends at
+a time and is read to the end. The result compares the medians of their runs, and isn't stored.
 """
 
 import argparse
 import os
 import tempfile
 from dataclasses import asdict
+from functools import partial
 from itertools import count
 from pathlib import Path
+from typing import Final
 from unittest.mock import patch
 
 from bench.common import JVM
@@ -19,6 +21,8 @@ from bench.replay.inputs import ENCRYPTED, filled
 from bench.replay.listener import Listener, encrypted
 from harness.scenarios.releases import PREVIOUS
 from harness.servers.kafka import start_cluster
+
+_CONTESTANTS: Final = ("sluice-since-tls", "sluice-until-tls")
 
 
 def main() -> None:
@@ -35,14 +39,15 @@ def main() -> None:
     ):
         plain, tls, numbers = Listener(kafka.bootstrap), encrypted(kafka, Path(folder) / "user"), count()
 
-        def measure(code: str) -> dict[str, float]:
+        def measure(contestant: str, code: str) -> dict[str, float]:
             settle(kafka.nodes[0].data)
             with patch.dict(os.environ, select_code(code)):
-                return asdict(copy("sluice-since-tls", plain, tls, ENCRYPTED, next(numbers)))
+                return asdict(copy(contestant, plain, tls, ENCRYPTED, next(numbers)))
 
-        compare_with_release(measure, rounds=1)
-        comparison = compare_with_release(measure, options.pairs)
-    print(f"CPU time relative to {PREVIOUS}: {comparison.ratio('cpu_seconds')}")
+        compare_with_release(partial(measure, _CONTESTANTS[0]), rounds=1)
+        for contestant in _CONTESTANTS:
+            comparison = compare_with_release(partial(measure, contestant), options.pairs)
+            print(f"{contestant}: CPU time relative to {PREVIOUS}: {comparison.ratio('cpu_seconds')}")
 
 
 if __name__ == "__main__":

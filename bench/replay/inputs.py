@@ -18,7 +18,7 @@ PARTITIONS: Final = 3
 MAX_BATCH: Final = 2 * 1024 * 1024
 ROUNDS: Final = 11
 _QUICK: Final = {"limit": ROUNDS, "sluice": ROUNDS, "limit-parallel": 3}
-_FIRST_MS: Final = 1_357_000_000_000
+FIRST_MS: Final = 1_357_000_000_000
 _KEYS: Final = 4096
 _NOISE_BYTES: Final = 8 * 1024 * 1024
 """More than codecs look back, so that a value's first half can't be compressed away."""
@@ -149,7 +149,7 @@ def fill(bootstrap: str, kind: Input, records: int, topic: str) -> None:
                     key=b"key-%d" % (number % _KEYS),
                     value=noise[start : start + half] + rest,
                     partition=number // len(clients) % PARTITIONS,
-                    timestamp=_FIRST_MS + number,
+                    timestamp=FIRST_MS + number,
                 )
                 break
             except BufferError:

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from bench.replay.inputs import MAX_BATCH
+from bench.replay.inputs import FIRST_MS, MAX_BATCH
 from bench.replay.listener import Listener
 from bench.replay.measured import Run
 from sluice.journal.replay_positions import commit_positions
@@ -44,8 +44,15 @@ def since(to: Listener, source: str, target: str, codec: str) -> Run:
     return _copy(to, source, target, NO_RULES, from_ms=0)
 
 
-def _copy(to: Listener, source: str, target: str, rules: RecordRules, from_ms: int | None = None) -> Run:
-    plan = replace(asyncio.run(planned(to, source, target, rules)), from_ms=from_ms)
+def until(to: Listener, source: str, target: str, codec: str) -> Run:
+    """Copy the first five minutes, and read the rest of the topic for late records."""
+    return _copy(to, source, target, NO_RULES, from_ms=0, to_ms=FIRST_MS + 300_000)
+
+
+def _copy(
+    to: Listener, source: str, target: str, rules: RecordRules, from_ms: int | None = None, to_ms: int | None = None
+) -> Run:
+    plan = replace(asyncio.run(planned(to, source, target, rules)), from_ms=from_ms, to_ms=to_ms)
     with running(plan, Rates(), to.credentials) as process:
         out, err = process.communicate()
     if process.returncode:
