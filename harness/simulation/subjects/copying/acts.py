@@ -104,6 +104,14 @@ class Copying(Subject):
         end = {"time": write_time(self.topics.create_long_source(stragglers))}
         spec = {"source": {"topic": LONG_SOURCE, "range": {"to": end, **fields}}} | _INTO_ONE_PARTITION
         self._run(f"copy-{next(self._numbers)}", spec)
+        first_unread_stretch = 2 if "latenessSeconds" in fields else 1
+        if fields.get("readToEnd") is False and all(stretch < first_unread_stretch for stretch in stragglers):
+            self._check_shortcut()
+
+    def _check_shortcut(self):
+        plan = self.last.attempt.status.get("plan") if self.last.attempt else None
+        if plan and plan["offsets"] >= self.simulation.kafka.find_partition(LONG_SOURCE, 0).end:
+            self.simulation.violate("a replay reads as far as its spec says", f"{self.last.spec} reads to the end")
 
     @action(is_epilogue=True, older_batches=(0, 1, 3), minutes=(0.5, 5, 20))
     def copy_from_misdated_log(self, older_batches, minutes):
