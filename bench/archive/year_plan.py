@@ -38,6 +38,8 @@ class PlanningTask:
     since_ms: int
     first_offset: int
     added_latency_s: float = 0.0
+    reads_to_end: bool = False
+    """Whether the range is read to the archive's end, as it is by default. The previous release can't do that."""
     announces_reads: bool = False
     """Whether to print each object's name before it is read, and to wait for a line of input."""
 
@@ -81,9 +83,9 @@ def _collect_as_operator() -> Iterator[None]:
         gc.unfreeze()
 
 
-async def _plan_hour(store: WatchedStore, since_ms: int, first: int) -> tuple[float, float, float, float]:
+async def _plan_hour(store: WatchedStore, task: PlanningTask) -> tuple[float, float, float, float]:
     """The times of a `PlanningCost`, for a new operator and a topic that Kafka has lost."""
-    operator = ReplayOperator()
+    operator, since_ms, first = ReplayOperator(), task.since_ms, task.first_offset
     operator.context.archives.open_store = lambda *_: cast("ObjectStore", store)
     operator.context.archives.make_root_key = lambda _: make_root_key()
     operator.kafka.create_topic("target", PARTITIONS, {"retention.ms": "-1"})
@@ -93,7 +95,7 @@ async def _plan_hour(store: WatchedStore, since_ms: int, first: int) -> tuple[fl
     since, until = (
         {"time": datetime.fromtimestamp(ms / 1000, UTC).isoformat()} for ms in (since_ms, since_ms + HOUR_MS)
     )
-    bounds = {"from": since, "to": until, "readToEnd": False}  # so that the plan and the grant cover only that hour
+    bounds = {"from": since, "to": until} | ({} if task.reads_to_end else {"readToEnd": False})
     source = {"topic": "topic-0", "archive": {"name": "main"}, "range": bounds}
     with operator.network.installed(), _collect_as_operator():
         began, began_cpu = time.monotonic(), time.process_time()
@@ -111,7 +113,8 @@ async def _plan_hour(store: WatchedStore, since_ms: int, first: int) -> tuple[fl
     planned = {(partition["start"], partition["end"]) for partition in status["plan"]["partitions"]}
     granted = [(window.start, window.end) for window in windows]
     start, end = granted[0]  # the end is later than the hour's, for records that came late
-    if planned != {(start, end)} or granted != [(start, end)] * PARTITIONS or not start == first <= end - 3600:
+    is_as_planned = task.reads_to_end or planned == {(start, end)}  # a grant covers only the start of a long range
+    if not is_as_planned or granted != [(start, end)] * PARTITIONS or not start == first <= end - 3600:
         raise RuntimeError(f"the hour begins at offset {first}, but the plan has {planned}, and the grant {granted}")
     return cost
 
@@ -130,7 +133,7 @@ async def _measure(task: PlanningTask) -> PlanningCost:
         ),
         before,
     )
-    return PlanningCost(*await _plan_hour(store, task.since_ms, task.first_offset), store.requests)
+    return PlanningCost(*await _plan_hour(store, task), store.requests)
 
 
 if __name__ == "__main__":
