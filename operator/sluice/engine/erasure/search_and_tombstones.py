@@ -109,7 +109,7 @@ class ErasureReader:
         What is read also goes to the searches of other erasures. A search that ``is_long`` waits so that it can share
         the reading. With ``reaches_present``, a continued search also covers the records that have arrived in the
         meantime, including those of open transactions, which a busy topic always has. With ``requested_at``, it notes
-        the values whose timestamps are after that time.
+        the values that are known to have been written after that time.
 
         Raises:
             UnfinishedError: the spans aren't read to their ends yet.
@@ -279,6 +279,8 @@ async def search_batches(data: memoryview, searches: Sequence[SoughtKey], where:
             if not sought.search.done and sought.search.position < batch.next_offset
         ]
         inside = [(sought, payload) for sought, payload in due if batch.base_offset < sought.search.end]
+        for sought, _ in inside:
+            sought.search.note_batch(batch.max_timestamp)
         if inside and batch.records and not batch.control:
             await _search_batch(batch, inside, turns)
         for sought, _ in due:

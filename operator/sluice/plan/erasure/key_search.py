@@ -15,6 +15,8 @@ MOST_OFFSETS: Final = 400
 MOST_SCHEMAS: Final = 100
 _LONGEST_HEADER: Final = 100
 _SECOND: Final = timedelta(seconds=1)
+_PROMPT_SEARCH: Final = timedelta(seconds=5)
+"""A search that begins so soon ignores other keys' timestamps, or a clock that is ahead could fail every attempt."""
 
 
 class ReplicaSpan(NamedTuple):
@@ -34,7 +36,8 @@ class KeySearch:
         at: the time at which ``end`` was fixed: later records aren't read.
         value: offset of the last record with the key that isn't a tombstone.
         requested_at: the time of the erasure's request, if it is unknown where the partition ended at that time.
-        late_value: offset of a value of the key whose timestamp shows that it was written after ``requested_at``.
+        is_past_request: whether the search has reached a batch that was written after ``requested_at``.
+        late_value: offset of a value of the key that is known to have been written after ``requested_at``.
         latest_ms: the latest timestamp of all records.
         schema_ids: with ``any_id``, all of the key's (`split_schema_id`); else the others under which it has a value.
         any_id: whether records under other schema ids count as the key's, their tombstones included.
@@ -51,6 +54,7 @@ class KeySearch:
     last: int = -1
     value: int | None = None
     requested_at: datetime | None = None
+    is_past_request: bool = False
     late_value: int | None = None
     latest_ms: int = 0
     schema_ids: set[int] = field(default_factory=set)
@@ -63,6 +67,14 @@ class KeySearch:
         """Whether the search has reached the end of its range."""
         return self.position >= self.end
 
+    def note_batch(self, latest_ms: int) -> None:
+        """Note the latest timestamp of a batch, before its records. A transaction marker has the broker's time.
+
+        If a batch was written after the request, so were all that follow it, whatever their own timestamps are.
+        """
+        if self.requested_at is not None and self.at - self.requested_at > _PROMPT_SEARCH:
+            self.is_past_request = self.is_past_request or self._is_after_request(latest_ms)
+
     def note(self, offset: int, *, tombstone: bool, timestamp_ms: int = 0) -> None:
         """Count a record that has the key."""
         self.records += 1
@@ -71,7 +83,7 @@ class KeySearch:
             self.offsets.append(offset)
         if not tombstone:
             self.value = offset
-            if self._is_after_request(timestamp_ms):
+            if self.is_past_request or self._is_after_request(timestamp_ms):
                 self.late_value = offset
 
     def _is_after_request(self, timestamp_ms: int) -> bool:

@@ -81,6 +81,54 @@ async def test_a_value_from_an_outage_of_the_operator_is_recognized_by_its_times
     assert find_tombstones(world) == []
 
 
+async def test_a_backdated_value_from_an_outage_is_recognized_by_a_record_before_it(world):
+    key = put_erasure(world)
+    world.now += HOUR
+    write_record(world, 0, b"other")
+    offset = write_record(world, 0, KEY, b"new account", time_ms=to_ms(world.now - 48 * HOUR))
+
+    await run_to_end(world, key)
+
+    assert read_phase(world, key) == "WrittenAgain"
+    assert f"(partition 0, offset {offset})" in world.message(key)
+    assert find_tombstones(world) == []
+
+
+async def test_a_backdated_value_from_an_outage_is_recognized_by_a_transaction_marker_before_it(world):
+    key = put_erasure(world)
+    world.now += HOUR
+    backdated_ms, transaction = to_ms(world.now - 48 * HOUR), world.kafka.begin("shop")
+    write_record(world, 0, b"other", time_ms=backdated_ms, transaction=transaction)
+    world.kafka.abort(transaction)
+    write_record(world, 0, KEY, b"new account", time_ms=backdated_ms)
+
+    await run_to_end(world, key)
+
+    assert read_phase(world, key) == "WrittenAgain"
+    assert find_tombstones(world) == []
+
+
+async def test_other_records_from_an_outage_do_not_prevent_the_erasure_of_earlier_values(world):
+    key = put_erasure(world)
+    world.now += HOUR
+    write_record(world, 0, b"other")
+
+    await run_round(world, key)
+
+    assert find_tombstones(world) == [0, 2]
+
+
+async def test_a_prompt_search_ignores_the_clock_of_another_keys_producer(world):
+    write_record(world, 0, b"other", time_ms=to_ms(world.now + timedelta(seconds=2)))
+    write_record(world, 0, KEY)
+    key = put_erasure(world)
+    world.now += timedelta(seconds=3)
+
+    await run_round(world, key)
+
+    assert find_tombstones(world) == [0, 2]
+
+
 @pytest.mark.parametrize(("ahead", "delay"), [(timedelta(seconds=5), timedelta(0)), (HOUR / 2, HOUR / 60)])
 async def test_an_earlier_value_from_a_clock_that_is_ahead_does_not_prevent_the_erasure(world, ahead, delay):
     write_record(world, 0, KEY, time_ms=to_ms(world.now + ahead))
