@@ -33,7 +33,7 @@ def warn_of_other_rules() -> str:
     """The rest of a range is evaluated by other rules than its beginning."""
     return (
         "another release of Sluice began to copy this range, and this release may evaluate expressions and migrations "
-        "differently for the remaining records (see the upgrade notes)"
+        "differently for the remaining records"
     )
 
 
@@ -63,7 +63,7 @@ def explain_changed_rules(
         return None
     return (
         "the replay needs new workers, but it was started by another release of Sluice. Workers of this release may "
-        f"{change} (see the upgrade notes). Records committed so far stay in the target. To copy the rest with this "
+        f"{change}. Records committed so far stay in the target. To copy the rest with this "
         "release, create another ReplayJob whose range begins at status.progress.positions. To copy the whole range "
         "again, delete this ReplayJob and apply it with another spec.runId"
     )
