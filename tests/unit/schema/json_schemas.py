@@ -10,7 +10,7 @@ DRAFT_4, DRAFT_7 = ({"$schema": f"http://json-schema.org/draft-0{number}/schema#
 TEXT, INTEGER = {"type": "string"}, {"type": "integer"}
 
 
-def compiled(definition: Any, imports: dict[str, Any] | None = None, **more: Any) -> JsonSchema:
+def compile_schema(definition: Any, imports: dict[str, Any] | None = None, **more: Any) -> JsonSchema:
     files = tuple((name, json.dumps(file)) for name, file in (imports or {}).items())
     return JsonSchema(SchemaText(format="JSONSchema", definition=json.dumps(definition), imports=files, **more))
 

@@ -11,7 +11,7 @@ import pytest
 from sluice.schema import json_errors
 from sluice.schema.format_interface import MisfitError
 from tests.unit.schema.json_drawing import DRAFTS, SCALARS, draw_schema, draw_value
-from tests.unit.schema.json_schemas import DRAFT_4, DRAFT_7, INTEGER, TEXT, compiled, record
+from tests.unit.schema.json_schemas import DRAFT_4, DRAFT_7, INTEGER, TEXT, compile_schema, record
 
 ARGUMENTS = {"type": "array", "items": {"$ref": "#/definitions/filter"}}
 BRANCHES = [*(record("op", "args", op={"enum": [op]}, args=ARGUMENTS) for op in ("and", "or", "not")), INTEGER]
@@ -56,8 +56,8 @@ def test_a_value_is_invalid_without_details_if_the_schema_reaches_its_parts_too_
 
 
 def test_a_migration_adds_a_default_beside_a_deep_tree():
-    old = compiled(make_schema({"oneOf": BRANCHES}))
-    new = compiled(make_schema({"oneOf": BRANCHES}, "tax", tax={"default": 0}))
+    old = compile_schema(make_schema({"oneOf": BRANCHES}))
+    new = compile_schema(make_schema({"oneOf": BRANCHES}, "tax", tax={"default": 0}))
 
     converted = new.make_converter(old)(f'{{"filter":{make_tree("1")}}}'.encode())
 
@@ -66,7 +66,7 @@ def test_a_migration_adds_a_default_beside_a_deep_tree():
 
 def test_a_migration_stops_searching_for_missing_defaults_when_its_budget_is_used_up(monkeypatch):
     monkeypatch.setattr(json_errors, "_SPARE_STEPS", 0)
-    convert = compiled(make_schema(INHERITED, "tax", tax={"default": 0})).make_converter(compiled({}))
+    convert = compile_schema(make_schema(INHERITED, "tax", tax={"default": 0})).make_converter(compile_schema({}))
 
     with pytest.raises(MisfitError, match="it doesn't match the schema"):
         convert(f'{{"filter":{make_tree("1", depth=7)}}}'.encode())
@@ -75,9 +75,9 @@ def test_a_migration_stops_searching_for_missing_defaults_when_its_budget_is_use
 def test_the_budget_grows_with_the_value(monkeypatch):
     monkeypatch.setattr(json_errors, "_SPARE_STEPS", 0)
     line = record("unit", unit={"default": "kg"})
-    new = compiled({"items": {"$ref": "#/definitions/line"}, "definitions": {"line": line}})
+    new = compile_schema({"items": {"$ref": "#/definitions/line"}, "definitions": {"line": line}})
 
-    converted = new.make_converter(compiled({}))(json.dumps([{}] * 500).encode())
+    converted = new.make_converter(compile_schema({}))(json.dumps([{}] * 500).encode())
 
     assert json.loads(converted) == [{"unit": "kg"}] * 500
 
@@ -85,15 +85,15 @@ def test_the_budget_grows_with_the_value(monkeypatch):
 @pytest.mark.parametrize("draft", [{}, DRAFT_7, DRAFT_4])
 def test_a_reference_into_a_branch_keeps_its_location_and_its_default(draft):
     branch = record("unit", unit=TEXT | {"default": "kg"})
-    new = compiled(draft | record(a={"anyOf": [branch, INTEGER]}, b={"$ref": "#/properties/a/anyOf/0"}))
+    new = compile_schema(draft | record(a={"anyOf": [branch, INTEGER]}, b={"$ref": "#/properties/a/anyOf/0"}))
 
     assert new.validate(b'{"b": {"unit": 1}}')[0].endswith("at /properties/a/anyOf/0/properties/unit/type")
-    assert new.make_converter(compiled({}))(b'{"b":{}}') == b'{"b":{"unit":"kg"}}'
+    assert new.make_converter(compile_schema({}))(b'{"b":{}}') == b'{"b":{"unit":"kg"}}'
 
 
 def test_an_import_is_explained_by_the_rules_of_its_draft():
     price = {"minimum": 0, "exclusiveMinimum": True}
-    schema = compiled(DRAFT_4 | record(price={"$ref": "price.json", "type": "string"}), {"price.json": price})
+    schema = compile_schema(DRAFT_4 | record(price={"$ref": "price.json", "type": "string"}), {"price.json": price})
 
     assert schema.validate(b'{"price": 0}')[1] == "at /price: 0 is less than or equal to the minimum of 0"
 
@@ -103,7 +103,7 @@ def test_a_schema_that_is_too_deep_to_rewrite_still_rejects_a_value():
     for _ in range(110):
         schema = {"anyOf": [schema]}
 
-    assert compiled(schema).validate(b'"x"') == ("it doesn't match the schema",) * 2
+    assert compile_schema(schema).validate(b'"x"') == ("it doesn't match the schema",) * 2
 
 
 def test_drawn_values_have_the_errors_that_the_library_finds_with_the_original_schema():
@@ -113,7 +113,7 @@ def test_drawn_values_have_the_errors_that_the_library_finds_with_the_original_s
         random = Random(seed)  # noqa: S311
         shared = {"definitions": {"shared": draw_schema(random, 0)}}
         try:
-            schema = compiled({"$schema": random.choice(DRAFTS), **draw_schema(random, 2), **shared})
+            schema = compile_schema({"$schema": random.choice(DRAFTS), **draw_schema(random, 2), **shared})
         except ValueError:
             continue  # not in this draft
         for value in values:

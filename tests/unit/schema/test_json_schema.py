@@ -9,11 +9,11 @@ import pytest
 
 from sluice.schema import child_process, json_formulas
 from sluice.schema.format_interface import MisfitError
-from tests.unit.schema.json_schemas import DRAFT_4, DRAFT_7, INTEGER, TEXT, compiled, record
+from tests.unit.schema.json_schemas import DRAFT_4, DRAFT_7, INTEGER, TEXT, compile_schema, record
 
 
 def verdicts(reader: Any, writer: Any) -> dict[str, str]:
-    return {found.field: found.verdict.value for found in compiled(reader).compare(compiled(writer))}
+    return {found.field: found.verdict.value for found in compile_schema(reader).compare(compile_schema(writer))}
 
 
 @pytest.mark.parametrize(
@@ -32,17 +32,17 @@ def verdicts(reader: Any, writer: Any) -> dict[str, str]:
     ],
 )
 def test_references_lead_to_imports_in_validation_and_in_comparisons(definition: Any, imports: dict[str, Any]) -> None:
-    schema = compiled(definition, imports)
+    schema = compile_schema(definition, imports)
     assert schema.validate(b"1") is None
     assert schema.validate(b'"a"') is not None
-    assert schema.compare(compiled(INTEGER)) == []
-    assert [found.example for found in schema.compare(compiled(TEXT))] == ['"a"']
+    assert schema.compare(compile_schema(INTEGER)) == []
+    assert [found.example for found in schema.compare(compile_schema(TEXT))] == ['"a"']
 
 
 def test_a_reference_to_a_file_that_exists_is_not_followed(tmp_path: Any) -> None:
     (file := tmp_path / "money.json").write_text("{}")
     with pytest.raises(ValueError, match="isn't among its imports; references are never fetched"):
-        compiled({"$ref": file.as_uri()})
+        compile_schema({"$ref": file.as_uri()})
 
 
 @pytest.mark.parametrize(
@@ -63,21 +63,21 @@ def test_a_reference_to_a_file_that_exists_is_not_followed(tmp_path: Any) -> Non
 )
 def test_a_refusal_names_its_cause(definition: Any, imports: dict[str, Any], cause: str) -> None:
     with pytest.raises(ValueError, match=cause):
-        compiled(definition, imports)
+        compile_schema(definition, imports)
 
 
 def test_a_list_of_items_without_a_draft_is_read_as_draft_7() -> None:
-    pair = compiled({"items": [INTEGER, TEXT]})
+    pair = compile_schema({"items": [INTEGER, TEXT]})
     assert pair.validate(b'[1, "a"]') is None
     assert pair.validate(b"[1, 2]") is not None
-    assert pair.compare(compiled({"prefixItems": [INTEGER, TEXT]})) == []
+    assert pair.compare(compile_schema({"prefixItems": [INTEGER, TEXT]})) == []
 
 
 def test_formats_are_checked_unless_that_is_turned_off() -> None:
     time, local = {"format": "date-time"}, b'"2026-01-01T12:00:00"'
-    assert compiled(time).validate(local) is not None
-    assert compiled(time, checks_formats=False).validate(local) is None
-    assert compiled(time, checks_formats=False).compare(compiled(TEXT)) == []
+    assert compile_schema(time).validate(local) is not None
+    assert compile_schema(time, checks_formats=False).validate(local) is None
+    assert compile_schema(time, checks_formats=False).compare(compile_schema(TEXT)) == []
     assert verdicts(time, TEXT) == {"value": "Breaking"}
 
 
@@ -85,7 +85,7 @@ def test_formats_are_checked_unless_that_is_turned_off() -> None:
 def test_conversion_keeps_valid_bytes_and_adds_defaults_without_changing_numbers(top: dict[str, str]) -> None:
     line = record("unit é", **{"unit é": {"$ref": "#/definitions/unit"}}) | {"definitions": {"unit": {"default": "kg"}}}
     order = top | record("tax", tax={"default": 0}, lines={"items": {"$ref": "line.json"}})
-    new, old = compiled(order, {"line.json": line}), compiled(record(n={"type": "number"}))
+    new, old = compile_schema(order, {"line.json": line}), compile_schema(record(n={"type": "number"}))
     convert = new.make_converter(old)
     assert convert(b'{ "tax" : 1.50 }') == b'{ "tax" : 1.50 }'
     written = b'{"n":123456789012345678901234567890.10,"lines":[{}]}'
@@ -104,7 +104,7 @@ def test_conversion_keeps_valid_bytes_and_adds_defaults_without_changing_numbers
     ],
 )
 def test_a_value_that_defaults_dont_mend_is_a_misfit(current: Any, payload: bytes) -> None:
-    new, old = compiled(current), compiled(record("id"))
+    new, old = compile_schema(current), compile_schema(record("id"))
     for function in (new.make_reader(old), new.make_converter(old)):
         with pytest.raises(MisfitError) as raised:
             function(payload)
@@ -112,7 +112,7 @@ def test_a_value_that_defaults_dont_mend_is_a_misfit(current: Any, payload: byte
 
 
 def test_an_expressions_result_is_encoded_if_it_is_valid_json() -> None:
-    schema = compiled(record("at"))
+    schema = compile_schema(record("at"))
     assert schema.encode({"at": datetime(2026, 1, 2, tzinfo=UTC)}) == b'{"at":"2026-01-02T00:00:00+00:00"}'
     for value in ({}, {"at": b"a"}, {"at": float("nan")}):
         with pytest.raises(MisfitError):
@@ -196,7 +196,7 @@ def test_another_unit_in_a_title_is_a_breaking_change(old: str, new: str, breaks
 
 def test_a_change_within_an_import_is_found_with_an_example() -> None:
     order = record("id", id=INTEGER, price={"$ref": "money.json"})
-    old, new = (compiled(order, {"money.json": INTEGER | {"maximum": most}}) for most in (100, 50))
+    old, new = (compile_schema(order, {"money.json": INTEGER | {"maximum": most}}) for most in (100, 50))
     (found,) = new.compare(old)
     assert (found.field, found.example) == ("value.price", '{"id": 0, "price": 51}')
     assert "51 is greater than the maximum of 50" in found.reason
@@ -220,16 +220,16 @@ def test_a_schema_that_is_too_costly_to_compile_is_refused(monkeypatch: pytest.M
     less = child_process._PREAMBLE.replace("CPU=5", "CPU=1").replace(str(256 << 20), str(64 << 20))
     monkeypatch.setattr(child_process, "_PREAMBLE", less)
     with pytest.raises(ValueError, match="compiling it takes more than 5 seconds and 256 MiB"):
-        compiled(definition)
+        compile_schema(definition)
 
 
 def test_a_hundred_imports_are_found_by_their_ids() -> None:
     files = {str(number): {"$id": f"https://shop.test/{number}/a", "minimum": number} for number in range(100)}
-    schema = compiled({"allOf": [{"$ref": file["$id"]} for file in files.values()]}, files)
+    schema = compile_schema({"allOf": [{"$ref": file["$id"]} for file in files.values()]}, files)
     assert (schema.validate(b"99"), schema.validate(b"98") is None) == (None, False)
 
 
 def test_a_schema_that_doubles_its_work_at_each_reference_is_not_validated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(json_formulas, "_MOST_STEPS", 20_000)
-    (found,) = compiled(doubling("anyOf") | {"type": "array"}).compare(compiled({"type": "array"}))
+    (found,) = compile_schema(doubling("anyOf") | {"type": "array"}).compare(compile_schema({"type": "array"}))
     assert (found.verdict, found.reason) == ("Unknown", "the schemas are too complex to compare")

@@ -30,7 +30,7 @@ def make_pod(state, age=1, worker=0, owner="job", phase="Failed", metadata=None,
     }
 
 
-def exited(code, **more):
+def make_exit_state(code, **more):
     return {"terminated": {"exitCode": code, "finishedAt": ago(0), **more}}
 
 
@@ -41,12 +41,18 @@ def make_running(age):
 @pytest.mark.parametrize(
     ("pod", "words"),
     [
-        (make_pod(exited(137, reason="OOMKilled")), "a limit of 512Mi, ran out of memory (OOMKilled): increase spec."),
-        (make_pod(exited(137, reason="Error")), "was killed (exit code 137)"),
-        (make_pod(exited(1, message=json.dumps({"code": "UNEXPECTED", "error": "a bug"}))), "reported: a bug"),
-        (make_pod(exited(128, reason="StartError")), "exited with code 128 (StartError)"),
+        (
+            make_pod(make_exit_state(137, reason="OOMKilled")),
+            "a limit of 512Mi, ran out of memory (OOMKilled): increase spec.",
+        ),
+        (make_pod(make_exit_state(137, reason="Error")), "was killed (exit code 137)"),
+        (make_pod(make_exit_state(1, message=json.dumps({"code": "UNEXPECTED", "error": "a bug"}))), "reported: a bug"),
+        (make_pod(make_exit_state(128, reason="StartError")), "exited with code 128 (StartError)"),
         (make_pod({}, reason="OutOfcpu", message="no CPU left"), "terminated pod pod-0-1: OutOfcpu: no CPU left"),
-        (make_pod({}, initContainerStatuses=[{"name": "mesh", "state": exited(3)}]), "Container mesh, which was"),
+        (
+            make_pod({}, initContainerStatuses=[{"name": "mesh", "state": make_exit_state(3)}]),
+            "Container mesh, which was",
+        ),
     ],
 )
 def test_a_failure_is_explained_as_far_as_kubernetes_shows_it(pod, words):
@@ -58,14 +64,14 @@ def test_a_failure_is_explained_as_far_as_kubernetes_shows_it(pod, words):
 @pytest.mark.parametrize(
     "pod",
     [
-        pytest.param(make_pod(exited(137), conditions=[DISRUPTED], reason="Evicted"), id="evicted"),
+        pytest.param(make_pod(make_exit_state(137), conditions=[DISRUPTED], reason="Evicted"), id="evicted"),
         pytest.param(make_pod({"running": {}}, conditions=[DISRUPTED]), id="lost node"),
-        pytest.param(make_pod(exited(137), metadata={"deletionTimestamp": ago(0)}), id="deleted"),
-        pytest.param(make_pod(exited(15)), id="stopped"),
-        pytest.param(make_pod(exited(14)), id="outage"),
-        pytest.param(make_pod(exited(12)), id="fails the Job"),
-        pytest.param(make_pod(exited(0)), id="only a sidecar has failed"),
-        pytest.param(make_pod(exited(137), owner="previous"), id="previous Job"),
+        pytest.param(make_pod(make_exit_state(137), metadata={"deletionTimestamp": ago(0)}), id="deleted"),
+        pytest.param(make_pod(make_exit_state(15)), id="stopped"),
+        pytest.param(make_pod(make_exit_state(14)), id="outage"),
+        pytest.param(make_pod(make_exit_state(12)), id="fails the Job"),
+        pytest.param(make_pod(make_exit_state(0)), id="only a sidecar has failed"),
+        pytest.param(make_pod(make_exit_state(137), owner="previous"), id="previous Job"),
     ],
 )
 def test_a_pod_that_uses_up_no_retry_is_no_failure(pod):
@@ -77,19 +83,19 @@ def test_a_pod_that_uses_up_no_retry_is_no_failure(pod):
     [
         (make_running(14), True),
         (make_running(16), False),
-        (make_pod(exited(0), phase="Succeeded"), False),
-        (make_pod(exited(14)), False),
-        (make_pod(exited(0), worker=1, phase="Succeeded"), True),
+        (make_pod(make_exit_state(0), phase="Succeeded"), False),
+        (make_pod(make_exit_state(14)), False),
+        (make_pod(make_exit_state(0), worker=1, phase="Succeeded"), True),
     ],
 )
 def test_a_failure_is_over_once_its_worker_has_finished_or_has_run_for_a_long_time(later, remains):
-    failures = list_failures(JOB, [later, make_pod(exited(137), age=30)], NOW)
+    failures = list_failures(JOB, [later, make_pod(make_exit_state(137), age=30)], NOW)
 
     assert bool(failures) is remains
 
 
 def test_each_worker_has_only_its_last_failure_and_all_are_counted():
-    pods = [make_pod(exited(137), age, worker) for age, worker in ((3, 0), (2, 1), (1, 0))]
+    pods = [make_pod(make_exit_state(137), age, worker) for age, worker in ((3, 0), (2, 1), (1, 0))]
 
     failures = list_failures(JOB, pods, NOW)
 

@@ -22,7 +22,7 @@ TRIMMED = SourcePartition(
 """A partition whose oldest record is six hours old."""
 
 
-def judge(range_, partition=TRIMMED, config=WEEK, *, fields=None, on_expired="Fail", **observed):
+def plan_or_refuse(range_, partition=TRIMMED, config=WEEK, *, fields=None, on_expired="Fail", **observed):
     asked = spec(source={"topic": "source", "range": range_, "onExpired": on_expired}, **(fields or {}))
     return refuse_risks(
         asked, plan_replay(asked, [replace(make_input(partition), source_config=config, **observed)], NOW)
@@ -31,7 +31,7 @@ def judge(range_, partition=TRIMMED, config=WEEK, *, fields=None, on_expired="Fa
 
 @pytest.mark.parametrize("age", ["3d", "7d"])
 def test_a_quiet_topic_whose_retention_has_not_reached_the_range_is_copied(age):
-    planned = judge({"from": {"ago": age}})
+    planned = plan_or_refuse({"from": {"ago": age}})
 
     assert codes_of(planned.plan) == [WarningCode.OLDER_RECORDS_EXPIRED]
     assert describe_curtailed_range(planned.plan) is None
@@ -45,25 +45,25 @@ def test_a_quiet_topic_whose_retention_has_not_reached_the_range_is_copied(age):
     ],
 )
 def test_a_topic_that_is_written_in_bursts_or_with_pauses_counts_as_quiet(partition):
-    planned = judge({"from": {"ago": "7d"}}, partition)
+    planned = plan_or_refuse({"from": {"ago": "7d"}}, partition)
 
     assert planned.refusal is None
 
 
 def test_a_young_topic_is_copied_from_before_its_first_record_whatever_its_retention():
-    planned = judge({"from": {"ago": "300d"}}, replace(TRIMMED, earliest=0, from_time=0))
+    planned = plan_or_refuse({"from": {"ago": "300d"}}, replace(TRIMMED, earliest=0, from_time=0))
 
     assert planned.plan.warnings == []
 
 
 def test_a_remaining_older_record_shows_that_the_range_is_complete():
-    planned = judge({"from": {"ago": "300d"}}, replace(TRIMMED, from_time=101), config=None)
+    planned = plan_or_refuse({"from": {"ago": "300d"}}, replace(TRIMMED, from_time=101), config=None)
 
     assert planned.plan.warnings == []
 
 
 def test_a_start_before_the_retention_is_refused_with_the_time_from_which_the_range_is_complete():
-    planned = judge({"from": {"ago": "8d"}})
+    planned = plan_or_refuse({"from": {"ago": "8d"}})
 
     assert planned.refusal == (
         "the range starts at 2026-11-16T12:00:00Z, but the beginning of partition 0 is deleted. To copy only the "
@@ -86,7 +86,7 @@ def test_a_start_before_the_retention_is_refused_with_the_time_from_which_the_ra
     ],
 )
 def test_a_start_within_the_retention_is_refused_if_something_else_may_have_deleted_it(cause):
-    planned = judge(THREE_DAYS, **cause)
+    planned = plan_or_refuse(THREE_DAYS, **cause)
 
     assert "spec.accept: [StartDeleted]" in planned.refusal
 
@@ -99,26 +99,26 @@ def test_a_start_within_the_retention_is_refused_if_something_else_may_have_dele
     ],
 )
 def test_a_limit_that_cannot_have_reached_the_range_refuses_nothing(cause):
-    planned = judge(THREE_DAYS, **cause)
+    planned = plan_or_refuse(THREE_DAYS, **cause)
 
     assert planned.refusal is None
 
 
 def test_a_deleted_offset_is_refused_with_the_first_one_that_remains():
-    planned = judge({"from": {"offset": 5}})
+    planned = plan_or_refuse({"from": {"offset": 5}})
 
     assert "or start the range at offset 100" in planned.refusal
 
 
 @pytest.mark.parametrize(("offset", "on_expired"), [(0, "Fail"), (5, "Skip")])
 def test_a_copy_of_what_remains_runs_and_reports_the_deleted_start(offset, on_expired):
-    planned = judge({"from": {"offset": offset}}, on_expired=on_expired)
+    planned = plan_or_refuse({"from": {"offset": offset}}, on_expired=on_expired)
 
     assert codes_of(planned.plan) == [WarningCode.DELETED_START_SKIPPED]
     assert "had already deleted" in describe_curtailed_range(planned.plan)
 
 
 def test_an_accepted_deleted_start_is_copied():
-    planned = judge({"from": {"offset": 5}}, fields={"accept": ["StartDeleted"]})
+    planned = plan_or_refuse({"from": {"offset": 5}}, fields={"accept": ["StartDeleted"]})
 
     assert codes_of(planned.plan) == [WarningCode.START_DELETED]

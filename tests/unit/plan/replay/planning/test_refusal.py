@@ -18,7 +18,7 @@ FROM_A_YEAR_AND_DAY = {"from": {"offset": 20130201}}
 ACCEPTED = ["OffsetLooksLikeTime"]
 
 
-def judge(asked, observed):
+def plan_or_refuse(asked, observed):
     return refuse_risks(asked, plan_replay(asked, [observed], NOW))
 
 
@@ -27,14 +27,14 @@ def test_every_risk_is_the_code_of_a_warning():
 
 
 def test_a_plan_with_a_risk_is_refused_and_the_exception_comes_last():
-    planned = judge(spec(FROM_A_YEAR_AND_DAY), make_input(KEPT))
+    planned = plan_or_refuse(spec(FROM_A_YEAR_AND_DAY), make_input(KEPT))
 
     assert planned.plan is None
     assert planned.refusal.endswith("To run the replay anyway, create it again with spec.accept: [OffsetLooksLikeTime]")
 
 
 def test_an_accepted_risk_remains_in_the_plan_as_a_warning():
-    planned = judge(spec(FROM_A_YEAR_AND_DAY, accept=ACCEPTED), make_input(KEPT))
+    planned = plan_or_refuse(spec(FROM_A_YEAR_AND_DAY, accept=ACCEPTED), make_input(KEPT))
 
     assert "OffsetLooksLikeTime" in planned.plan.warning_codes
 
@@ -43,7 +43,7 @@ def test_an_accepted_risk_remains_in_the_plan_as_a_warning():
 def test_an_offset_that_one_partition_has_reached_is_not_taken_for_a_time(bound):
     long_partition = replace(KEPT, stable=30_000_000, latest=30_000_000)
 
-    planned = judge(spec({bound: {"offset": 20130201}}), make_input(KEPT, long_partition))
+    planned = plan_or_refuse(spec({bound: {"offset": 20130201}}), make_input(KEPT, long_partition))
 
     assert planned.refusal is None
 
@@ -51,7 +51,7 @@ def test_an_offset_that_one_partition_has_reached_is_not_taken_for_a_time(bound)
 def test_a_refusal_lists_problems_and_risks_together():
     observed = replace(make_input(KEPT, KEPT, target_partitions=1), target_writers=("producer 7",))
 
-    planned = judge(spec(FROM_A_YEAR_AND_DAY), observed)
+    planned = plan_or_refuse(spec(FROM_A_YEAR_AND_DAY), observed)
 
     assert "needs at least 2 partitions" in planned.refusal
     assert "is being written to" in planned.refusal
@@ -59,7 +59,7 @@ def test_a_refusal_lists_problems_and_risks_together():
 
 
 def test_accepting_a_risk_lifts_no_other_refusal():
-    planned = judge(spec(FROM_A_YEAR_AND_DAY, accept=ACCEPTED), make_input(KEPT, KEPT, target_partitions=1))
+    planned = plan_or_refuse(spec(FROM_A_YEAR_AND_DAY, accept=ACCEPTED), make_input(KEPT, KEPT, target_partitions=1))
 
     assert "needs at least 2 partitions" in planned.refusal
     assert "spec.accept" not in planned.refusal
