@@ -369,14 +369,6 @@ namespaceSelector:
 - apiGroups: [cert-manager.io]
   resources: [certificaterequests]
   verbs: [list]
-# The operator checks whether Strimzi manages a held topic, which would undo the hold. A Kafka object shows which Kafka
-# cluster a KafkaTopic belongs to.
-- apiGroups: [kafka.strimzi.io]
-  resources: [kafkatopics]
-  verbs: [list]
-- apiGroups: [kafka.strimzi.io]
-  resources: [kafkas]
-  verbs: [get]
 # A rolling restart deletes pods, which their StatefulSets create again. The operator also patches an annotation of a
 # pod, so that the kubelet delivers new certificates sooner.
 - apiGroups: [""]

@@ -29,6 +29,14 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [list]
+  # The operator checks whether Strimzi manages a held topic, which would undo the hold. Strimzi's objects can be in any
+  # namespace. A Kafka object shows which Kafka cluster a KafkaTopic belongs to.
+  - apiGroups: [kafka.strimzi.io]
+    resources: [kafkatopics]
+    verbs: [list]
+  - apiGroups: [kafka.strimzi.io]
+    resources: [kafkas]
+    verbs: [get]
   {{- if .Values.watchNamespaces }}
   # The operator checks whether a watched namespace was deleted. Its Role in that namespace is then deleted too, so this
   # permission has to be in the ClusterRole.

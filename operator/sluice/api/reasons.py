@@ -168,6 +168,7 @@ class Reason(StrEnum):
     WATCHED = "Watched"
     HOLD_BROKEN = "HoldBroken"
     MANAGED_BY_STRIMZI = "ManagedByStrimzi"
+    STRIMZI_UNCHECKED = "StrimziUnchecked"
     RELEASED = "Released"
     EXPIRED = "Expired"
     # Erasure

@@ -16,7 +16,14 @@ from sluice.plan.hold.release import explain_bad_reason, read_release
 from sluice.plan.text import name_items
 
 _IN_PLACE: Final = frozenset(
-    reason.value for reason in (Reason.ENFORCED, Reason.WATCHED, Reason.HOLD_BROKEN, Reason.MANAGED_BY_STRIMZI)
+    reason.value
+    for reason in (
+        Reason.ENFORCED,
+        Reason.WATCHED,
+        Reason.HOLD_BROKEN,
+        Reason.MANAGED_BY_STRIMZI,
+        Reason.STRIMZI_UNCHECKED,
+    )
 )
 """Reasons of the condition Ready whose message says what the end of the hold would delete."""
 

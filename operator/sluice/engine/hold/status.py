@@ -66,7 +66,7 @@ async def report_hold(
     message = f"{describe_active_hold(hold, facts, CHECK_SECONDS, observed.why_watched)}. {effect_of_end}"
     if outside := find_tenant_error(context, hold, "The hold was already in force, and remains in force"):
         message += f". Also: {outside.message}"
-    if strimzi.is_forbidden:
+    if strimzi.is_forbidden and not strimzi.is_in_doubt:
         message += f". {UNCHECKED}"
     managed = describe_strimzi_topics(strimzi.managing) if strimzi.managing else None
     lost = describe_hold_damage(hold, facts, first_offsets)
@@ -74,6 +74,8 @@ async def report_hold(
         new_conditions = _stall(context, hold, Reason.HOLD_BROKEN, f"{lost}. {managed}" if managed else lost, message)
     elif managed is not None:
         new_conditions = _stall(context, hold, Reason.MANAGED_BY_STRIMZI, managed, f"In the meantime, {message}")
+    elif strimzi.is_in_doubt:
+        new_conditions = _stall(context, hold, Reason.STRIMZI_UNCHECKED, UNCHECKED, f"In the meantime, {message}")
     elif strimzi.error is not None:
         reason, why = explain_error(strimzi.error)
         unchecked = f"Sluice hasn't checked yet whether Strimzi manages a held topic, because {why}"

@@ -13,22 +13,26 @@ from sluice.api.objects import Cluster, Key, RetentionHold, find_condition
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError, KubeError
-from sluice.plan.hold.strimzi import StrimziTopic, manages_topic, read_strimzi_topic
+from sluice.plan.hold.strimzi import StrimziTopic, manages_topic, may_be_strimzis, read_strimzi_topic
 from sluice.plan.kafka_types import TopicDescription
 
 _KIND: Final = "KafkaTopic"
 _API_VERSIONS: Final = ("kafka.strimzi.io/v1", "kafka.strimzi.io/v1beta2")
 _USUAL_AGE: Final = timedelta(minutes=5)
 """The time for which a list is used. Strimzi acts on a new KafkaTopic sooner than any check could warn of it."""
-_AGE_WHILE_MANAGED: Final = timedelta(seconds=20)
+_AGE_WHILE_STALLED: Final = timedelta(seconds=20)
 """Less than the interval of a hold's checks, so that each check can notice that the user has acted."""
 
 
 class StrimziFinding(NamedTuple):
-    """The KafkaTopics that manage a hold's topics, and the obstacles to finding all of them."""
+    """The KafkaTopics that manage a hold's topics, and the obstacles to finding all of them.
+
+    ``is_forbidden``: Strimzi is installed, but its KafkaTopics can't be listed. ``is_in_doubt``: so it may manage one.
+    """
 
     managing: Sequence[StrimziTopic] = ()
     is_forbidden: bool = False
+    is_in_doubt: bool = False
     error: KubeError | None = None
 
 
@@ -57,10 +61,10 @@ class StrimziTopics:
         """Find the KafkaTopics for a hold's topics. A new hold gets a list that isn't older than ``seen_at``."""
         ready = find_condition(hold, ConditionType.READY)
         is_ready = ready is not None and ready.status == "True"
-        is_managed = ready is not None and ready.reason == Reason.MANAGED_BY_STRIMZI
+        awaits_user = ready is not None and ready.reason in (Reason.MANAGED_BY_STRIMZI, Reason.STRIMZI_UNCHECKED)
         oldest = seen_at
         if hold.status.held_since is not None:
-            oldest -= _AGE_WHILE_MANAGED if is_managed else _USUAL_AGE
+            oldest -= _AGE_WHILE_STALLED if awaits_user else _USUAL_AGE
         try:
             async with self._reading:
                 if self._listing is None or self._listing.at < oldest:
@@ -74,7 +78,7 @@ class StrimziTopics:
                 ]
         except KubeError as error:  # the next check tries again, and until then the hold stays as ready as it was
             return StrimziFinding(error=None if is_ready else error)
-        return StrimziFinding(managing, listing.is_forbidden)
+        return StrimziFinding(managing, listing.is_forbidden, listing.is_forbidden and may_be_strimzis(cluster))
 
     async def _list(self) -> _KafkaTopicListing:
         kube = self._context.kube
@@ -92,11 +96,10 @@ class StrimziTopics:
                 listing.by_topic[found.topic_name].append(found)
             return {}  # thousands of bodies don't stay in memory
 
-        for namespace in self._context.settings.watch_namespaces or (None,):
-            try:
-                await kube.listing(listing.api_version, _KIND, namespace, keep=note)
-            except ForbiddenError:
-                listing.is_forbidden = True
+        try:  # in all namespaces, because Strimzi's needn't be among those that Sluice watches
+            await kube.listing(listing.api_version, _KIND, None, keep=note)
+        except ForbiddenError:
+            listing.is_forbidden = True
         return listing
 
     async def _read_kafka_id(self, listing: _KafkaTopicListing, kafka: Key | None) -> str | None:

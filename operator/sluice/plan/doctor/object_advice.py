@@ -200,6 +200,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.BELOW_FLOOR: Advice(Severity.ERROR, _SPEC),
     Reason.HOLD_BROKEN: Advice(Severity.CRITICAL, "nothing else, but records that should have been kept may be lost"),
     Reason.MANAGED_BY_STRIMZI: Advice(Severity.CRITICAL, "nothing yet, but Strimzi is about to undo the hold"),
+    Reason.STRIMZI_UNCHECKED: Advice(Severity.ERROR, "nothing yet, but Strimzi may undo the hold"),
     Reason.UNCONSUMED_AT_RISK: Advice(Severity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Severity.ERROR, "the group: it has missed records"),
     Reason.OPEN_TRANSACTION: Advice(Severity.WARNING, "consumers with read_committed, until the transaction ends"),

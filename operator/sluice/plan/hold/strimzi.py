@@ -13,7 +13,7 @@ _MANAGED: Final = "strimzi.io/managed"
 _CLUSTER_LABEL: Final = "strimzi.io/cluster"
 UNCHECKED: Final = (
     "Sluice can't check whether Strimzi manages a held topic, which would undo the hold, because the operator isn't "
-    "allowed to list KafkaTopics"
+    "allowed to list KafkaTopics in all namespaces. Allow that in a ClusterRole, as the chart does"
 )
 
 
@@ -59,8 +59,12 @@ def manages_topic(found: StrimziTopic, topic: TopicDescription, cluster: Cluster
         return True
     if kafka_id is not None:
         return kafka_id == cluster.status.cluster_id
-    # Nothing identifies the Kafka cluster. It is unlikely to be one that Sluice runs.
-    return found.topic_id is None and found.has_status and cluster.spec.external is not None
+    return found.topic_id is None and found.has_status and may_be_strimzis(cluster)
+
+
+def may_be_strimzis(cluster: Cluster) -> bool:
+    """Whether Strimzi has to be suspected without evidence. It is unlikely to manage a cluster that Sluice runs."""
+    return cluster.spec.external is not None
 
 
 def describe_strimzi_topics(managing: Sequence[StrimziTopic]) -> str:

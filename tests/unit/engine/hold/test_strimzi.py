@@ -129,23 +129,55 @@ async def test_in_a_cluster_that_sluice_runs_only_the_topics_id_counts(has_id):
     assert (world.condition(key) == MANAGED) is has_id
 
 
-@pytest.mark.parametrize(("namespace", "is_managed"), [("kafka", True), ("strimzi", False)])
-async def test_an_operator_for_some_namespaces_looks_only_there(world, namespace, is_managed):
+async def test_an_operator_for_some_namespaces_finds_kafka_topics_in_the_others(world):
     world.context.settings = replace(world.context.settings, watch_namespaces=("legal", "kafka"))
-    put_kafka_topic(world, namespace=namespace)
+    put_kafka_topic(world, namespace="strimzi")
 
     key = await start_hold(world)
 
-    assert (world.condition(key) == MANAGED) is is_managed
+    assert world.condition(key) == MANAGED
 
 
-async def test_without_the_permission_a_hold_is_ready_and_says_what_was_not_checked(world):
+async def test_without_the_permission_a_hold_on_an_external_cluster_is_in_force_but_not_ready(world):
+    fail_lists(world, 403, "Forbidden")
+
+    key = await start_hold(world)
+
+    assert world.condition(key) == ("False", "StrimziUnchecked")
+    assert "isn't allowed to list KafkaTopics" in world.message(key)
+    assert policy(world) == ""
+
+
+async def test_a_hold_becomes_ready_at_its_next_check_after_the_permission_is_granted(world):
+    fail_lists(world, 403, "Forbidden")
+    key = await start_hold(world)
+    world.kubernetes.before_read = lambda _: None
+
+    await check_later(world, key)
+
+    assert world.condition(key)[0] == "True"
+
+
+async def test_without_the_permission_a_hold_on_a_cluster_that_sluice_runs_is_ready():
+    world = make_hold_world()
+    install_strimzi(world)
     fail_lists(world, 403, "Forbidden")
 
     key = await start_hold(world)
 
     assert world.condition(key)[0] == "True"
     assert "isn't allowed to list KafkaTopics" in world.message(key)
+
+
+async def test_without_strimzi_a_hold_needs_no_permission():
+    world = World(RetentionHoldReconciler, allowed=["ns", "legal"])
+    world.kafka.create_topic("orders", replicas=1)
+    fail_lists(world, 403, "Forbidden")
+
+    key = await start_hold(world)
+
+    assert world.condition(key)[0] == "True"
+    assert "Strimzi" not in world.message(key)
 
 
 async def test_a_failed_list_delays_only_the_readiness_of_a_new_hold(world):
