@@ -68,12 +68,13 @@ class RecordProducer:
         partitioner: Partitioner | None,
         sample: Sequence[RawRecord] | None = None,
         guard: ProduceGuard | None = None,
+        initial_partitions: int | None = None,
     ) -> None:
         """``partitioner``: the one that the Topic declares. ``sample``: some records, if the topic can be read."""
         self._session = session
         self._topic = topic
         self._count = len(topic.partitions)
-        self.placer = KeyPlacer(self._count, partitioner, sample, hash_key)
+        self.placer = KeyPlacer(self._count, partitioner, sample, hash_key, initial_partitions)
         self._guard = guard or ProduceGuard(topic.name)
         self._keyless = secrets.choice(sorted(self._guard.protected) or range(self._count))
         self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)

@@ -175,6 +175,32 @@ def test_a_person_without_a_user_reads_with_the_secret_that_was_named_and_with_n
         assert [one.type for one in simulation.notices if one.source == "command"][-3:] == ["0", "0", "0"]
 
 
+@pytest.mark.parametrize(
+    ("has_object", "has_record", "age_hours", "is_written"),
+    [(True, False, 60, True), (True, False, 200, False), (False, False, 60, False), (False, True, 200, True)],
+)
+def test_a_user_that_may_only_write_gets_no_guessed_retention(tmp_path, has_object, has_record, age_hours, is_written):
+    with story("looking", 1) as simulation:
+        acls = [{"resource": "Topic", "name": "daily", "operations": ["Write"]}]
+        user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        simulation.apply("User", "shop", "writer", user)
+        if has_object:
+            apply_topic(simulation, "daily", {"partitions": 1})
+        else:
+            simulation.kafka.create_topic("daily", 1, {"retention.ms": "86400000"})
+        simulation.wait(8)
+        if has_record:
+            simulation.kafka.produce("daily", 0, b"new")
+        line = {"value": "late", "timestamp": simulation.kafka.now_ms() - age_hours * 3_600_000}
+        (file := tmp_path / "lines").write_text(json.dumps(line))
+        words = "topic", "produce", "daily", "--input", "json", "--file", str(file), "-n", "shop", "--user", "writer"
+
+        result = simulation.command(*words)
+
+        assert (result.exit_code == 0) is is_written, result.stderr
+        assert ("--accept ShortRetention" in result.stderr) is not is_written
+
+
 def test_a_user_that_may_only_write_is_kept_from_writing_an_expired_record(tmp_path):
     with story("looking", 1) as simulation:
         acls = [{"resource": "Topic", "name": "daily", "operations": ["Write"]}]

@@ -8,9 +8,12 @@ import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from sluice.api.base import API_VERSION
+from sluice.api.body import spec_of
 from sluice.api.choices import Delivery, Framing
 from sluice.browse.producing import RecordProducer
 from sluice.browse.reading import resolve_range
@@ -23,6 +26,7 @@ from sluice.cli.printing import print_note
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.record_errors import MissingPermissionError
+from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.produce_input_mistakes import TOMBSTONE_ADVICE
 from sluice.plan.browse.produce_risks import ProduceGuard
 from sluice.plan.browse.raw_record import RawRecord
@@ -39,7 +43,6 @@ if TYPE_CHECKING:
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000
-_DEFAULT_RETENTION_MS: Final = 604_800_000
 _MOST_PARTITIONS: Final = 12
 _EMPTY_LINES: Final = "Empty lines were skipped"
 _OLD_TIMESTAMPS: Final = (
@@ -101,36 +104,56 @@ async def _prepare(to: Connected, flags: AccessFlags, given: InputFlags) -> tupl
     has_keys = given.is_json or given.key is not None or given.separator is not None
     sample = await _look_at_keys(to, flags) if has_keys else None
     parser = RecordParser(given, schemas, framed_keys=framed_keys, sample=sample or ())
-    guard = await _make_guard(to.session, described, resource, given)
-    return parser, RecordProducer(to.session, described, spec.partitioner if spec else None, sample, guard)
+    guard = await _make_guard(to, described, resource, given)
+    partitioner, initial = (resource.spec.partitioner, resource.status.initial_partitions) if resource else (None, None)
+    return parser, RecordProducer(to.session, described, partitioner, sample, guard, initial)
 
 
 async def _make_guard(
-    session: KafkaSession, topic: TopicDescription, resource: Topic | None, given: InputFlags
+    to: Connected, topic: TopicDescription, resource: Topic | None, given: InputFlags
 ) -> ProduceGuard:
     """The checks of the records for a topic. Only JSON lines can have timestamps for which its retention matters."""
+    make_guard = partial(ProduceGuard, topic.name, given.accept, is_partition_chosen=given.partition is not None)
     if not given.is_json:
-        return ProduceGuard(topic.name, given.accept)
-    config = await _read_retention(session, topic.name, resource)
-    is_assumed = "retention.ms" not in config
-    config = {"retention.ms": str(_DEFAULT_RETENTION_MS), **config}
-    expiry = TopicExpiry.of(config, int(time.time() * 1000))
+        return make_guard()
+    config = await _read_retention(to, resource)
+    is_unknown = "retention.ms" not in config
+    expiry = (TopicExpiry.of_unknown_retention if is_unknown else TopicExpiry.of)(config, int(time.time() * 1000))
     if expiry is None:
-        return ProduceGuard(topic.name, given.accept)
+        return make_guard()
     places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
-    newer = await session.admin.each_offset(dict.fromkeys(places, expiry.kept_from_ms))
+    # Whatever the retention is, the records that Kafka has kept are within it.
+    newer = await to.session.admin.each_offset(dict.fromkeys(places, 0 if is_unknown else expiry.kept_from_ms))
     protected = [place.partition for place, first in newer.found.items() if first.offset is not None]
-    return ProduceGuard(topic.name, given.accept, expiry, protected, is_assumed=is_assumed)
+    return make_guard(expiry, protected, is_retention_unknown=is_unknown)
 
 
-async def _read_retention(session: KafkaSession, topic: str, resource: Topic | None) -> Mapping[str, str]:
-    """A topic's `EXPIRY_CONFIGS`. Few Users may describe them, so the Topic object may have to do."""
+async def _read_retention(to: Connected, resource: Topic | None) -> Mapping[str, str]:
+    """A topic's `EXPIRY_CONFIGS`, as far as they are known. Few Users may describe them, so objects may have to do."""
     with suppress(KafkaRefusedError):
-        config = (await session.admin.describe_topic_configs({topic: EXPIRY_CONFIGS})).get(topic, {})
+        config = (await to.session.admin.describe_topic_configs({to.topic: EXPIRY_CONFIGS})).get(to.topic, {})
         return {key: one.value for key, one in config.items() if one.value is not None}
-    applied = resource.status.retention if resource else None
+    if resource is None:
+        return {}
+    applied = resource.status.retention
     of_class = {"retention.ms": str(applied.longest_ms)} if applied else {}
-    return {**of_class, **(resource.spec.config if resource else {})}
+    return {**await _read_defaults(to, resource), **of_class, **resource.spec.config}
+
+
+async def _read_defaults(to: Connected, resource: Topic) -> Mapping[str, str]:
+    """The retention that a topic inherits from brokers that Sluice runs. An adopted one may have another."""
+    from sluice.api.topic import TopicOrigin
+    from sluice.plan.topic.default_retention import find_default_retention
+
+    if to.kube is None or to.place is None or resource.status.origin is not TopicOrigin.CREATED:
+        return {}
+    try:
+        cluster = await to.kube.get(API_VERSION, *to.place.cluster)
+    except ForbiddenError:
+        return {}
+    if cluster is None or "external" in spec_of(cluster):
+        return {}
+    return find_default_retention({key: str(value) for key, value in spec_of(cluster).get("config", {}).items()})
 
 
 def _require_accepted_schema(topic: Topic, schemas: RecordSchemas) -> None:

@@ -28,6 +28,7 @@ class KeyPlacer:
         declared: Partitioner | None,
         sample: Sequence[RawRecord] | None,
         hash_key: HashKey,
+        initial_partitions: int | None = None,
     ) -> None:
         """Choose the partitioner: the one that the Topic has ``declared``, or else those that fit the ``sample``.
 
@@ -43,13 +44,16 @@ class KeyPlacer:
         # The partitioners that the producers may use, and a note for the user if that is an assumption.
         self._fitting: Sequence[Partitioner] = [declared or Partitioner.MURMUR2]
         self._reason = ""
+        inferred = infer_partitioner(((one.key, one.partition) for one in sample or ()), partitions, hash_key)
+        self._earlier_counts = [
+            count for count in (initial_partitions, inferred.previous) if count and count < partitions
+        ]
         if declared is None and sample is None:
             self._reason = (
                 "The topic's records can't be read, so keys were placed by Murmur2, Java's default. If the topic's "
                 f"producers use another partitioner, set {_DECLARE}"
             )
         elif declared is None and self._seen:
-            inferred = infer_partitioner(((one.key, one.partition) for one in sample or ()), partitions, hash_key)
             self._fitting, self._reason = inferred.fitting, _describe_inference(inferred)
         # The partitioners with which a line's own partition may agree, and the number of lines that do.
         self._agreeing = Counter(dict.fromkeys(self._fitting if declared or self._seen else HASHES, 0))
@@ -61,6 +65,11 @@ class KeyPlacer:
                 self._agreeing.update(
                     [one for one in self._agreeing if self._hash(key, one) % self._count == partition]
                 )
+
+    def is_earlier_partition(self, key: bytes, partition: int) -> bool:
+        """Whether a key belonged to this partition when the topic had fewer partitions."""
+        hashes = [self._hash(key, one) for one in self._agreeing if one is not Partitioner.CUSTOM]
+        return any(number % count == partition for number in hashes for count in self._earlier_counts)
 
     def find_contradiction(self, key: bytes, partition: int) -> int | None:
         """The partition that a key belongs to, if that isn't ``partition`` and the key has no known records there."""

@@ -66,13 +66,12 @@ class LineSplitter:
         try:
             text = self._decoder.decode(chunk, is_last=not chunk)
         except NotTextError as error:
-            # In unmarked UTF-16, the first zero can be the second half of the line feed that ends the first line.
-            before = error.before
-            is_in_first_line = error.is_zero and not self._count and before.find("\n") == len(before) - 1
-            if not is_in_first_line:
-                yield from self._split_text(before, is_last=False)
+            line = self._count + error.before.count("\n") + 1
+            # If the input starts with unmarked UTF-16, what looks like lines before the error is a part of that.
+            if self._count or b"\0" not in chunk:
+                yield from self._split_text(error.before, is_last=False)
             solution = "save the input in UTF-8, or specify bytes with --input json"
-            raise InputLineError(self._count + 1, f"it {error}: {solution}") from None
+            raise InputLineError(line, f"it {error}: {solution}") from None
         yield from self._split_text(text, is_last=not chunk)
 
     def _split_text(self, text: str, *, is_last: bool) -> Iterator[tuple[int, str]]:

@@ -15,10 +15,9 @@ class NotTextError(ValueError):
         before: the text that the chunk contains before these bytes.
     """
 
-    def __init__(self, before: str, *, is_zero: bool) -> None:
-        super().__init__(_ZERO_BYTE if is_zero else _INVALID)
+    def __init__(self, problem: str, before: str) -> None:
+        super().__init__(problem)
         self.before = before
-        self.is_zero = is_zero
 
 
 class TextDecoder:
@@ -37,7 +36,7 @@ class TextDecoder:
         except UnicodeDecodeError as error:
             before = error.object[: error.start].decode(error.encoding)
             _reject_zero(before)
-            raise NotTextError(before, is_zero=False) from None
+            raise NotTextError(_INVALID, before) from None
         _reject_zero(text)
         return text
 
@@ -46,7 +45,7 @@ def _reject_zero(text: str) -> None:
     """UTF-32 and unmarked UTF-16 can pass for valid text, but each of their line breaks then contains a zero."""
     before, zero, _ = text.partition("\0")
     if zero:
-        raise NotTextError(before, is_zero=True) from None
+        raise NotTextError(_ZERO_BYTE, before) from None
 
 
 def decode_text(data: bytes) -> str:

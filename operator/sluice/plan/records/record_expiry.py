@@ -44,6 +44,11 @@ class TopicExpiry:
         keeps_timestamps = config.get("message.timestamp.type", "CreateTime") == "CreateTime"
         return cls(retention_ms, now_ms) if retention_ms is not None and keeps_timestamps else None
 
+    @classmethod
+    def of_unknown_retention(cls, config: Mapping[str, str], now_ms: int) -> TopicExpiry | None:
+        """The expiry of a topic whose ``retention.ms`` can't be read. Only new records are certain to survive."""
+        return cls.of({**config, "retention.ms": str(2 * _CHECK_MS)}, now_ms)
+
     @property
     def kept_from_ms(self) -> int:
         """The oldest timestamp that survives the next retention check. New records do, however short the retention."""

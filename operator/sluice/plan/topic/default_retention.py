@@ -63,6 +63,11 @@ def topic_defaults(config: Mapping[str, str | None]) -> dict[str, str]:
     return {key: value for key, value in defaults.items() if value is not None}
 
 
+def find_default_retention(config: Mapping[str, str]) -> dict[str, str]:
+    """The retention settings of a topic that sets none, on brokers with this config."""
+    return {**_UNSET, **topic_defaults(config)}
+
+
 def in_milliseconds(config: Mapping[str, str]) -> dict[str, str]:
     """The broker config with its retention time as ``log.retention.ms``, which brokers accept while they run.
 

@@ -19,6 +19,6 @@ def librdkafka(key):
     return zlib.crc32(key) % 6
 
 
-def look_at(places, declared=None):
+def look_at(places, declared=None, initial_partitions=None):
     sample = None if places is None else [RawRecord(at, 0, 0, key, b"") for key, at in places]
-    return KeyPlacer(6, declared, sample, hash_key)
+    return KeyPlacer(6, declared, sample, hash_key, initial_partitions)

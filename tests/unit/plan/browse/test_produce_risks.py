@@ -38,10 +38,16 @@ def test_an_expired_record_is_rejected_with_the_retention_that_it_needs():
     assert "--accept ShortRetention" in message
 
 
-def test_a_rejection_says_if_the_retention_could_not_be_read():
-    (message,) = list_rejected(ProduceGuard("orders", expiry=WEEK, is_assumed=True), [OLD])
+def test_a_record_of_an_hour_ago_is_rejected_if_the_retention_is_unknown():
+    guard = ProduceGuard("orders", expiry=TopicExpiry.of_unknown_retention({}, NOW_MS), is_retention_unknown=True)
 
-    assert "Sluice assumes Kafka's default retention" in message
+    (message,) = list_rejected(guard, [NewRecord(1, None, b"v", timestamp=NOW_MS - 3_600_000)])
+
+    assert "use a User with the DescribeConfigs ACL" in message
+
+
+def test_a_table_needs_no_known_retention():
+    assert TopicExpiry.of_unknown_retention({"cleanup.policy": "compact"}, NOW_MS) is None
 
 
 @pytest.mark.parametrize(
@@ -82,6 +88,34 @@ def test_a_partition_that_already_has_the_key_contradicts_no_partitioner():
     placer = look_at([(key, librdkafka(key)) for key in KEYS], Partitioner.MURMUR2)
 
     assert list_rejected(ProduceGuard("orders"), place_lines(librdkafka), placer) == []
+
+
+@pytest.mark.parametrize(
+    ("sample", "initial_partitions"), [([(key, java(key, 3)) for key in KEYS[20:]], None), ([], 3), (None, 3)]
+)
+@pytest.mark.parametrize(
+    ("value", "is_chosen", "is_rejected"), [(b"v", True, False), (None, False, False), (b"v", False, True)]
+)
+def test_a_keys_partition_from_before_the_topic_grew_can_be_chosen(
+    sample, initial_partitions, value, is_chosen, is_rejected
+):
+    key = next(key for key in KEYS[:20] if java(key, 3) != java(key))
+    placer = look_at(sample, Partitioner.MURMUR2, initial_partitions)
+    record = NewRecord(1, key, value, partition=java(key, 3))
+
+    rejected = list_rejected(ProduceGuard("orders", is_partition_chosen=is_chosen), [record], placer)
+
+    assert bool(rejected) is is_rejected
+
+
+def test_a_partition_that_never_was_the_keys_is_rejected_in_a_topic_that_has_grown():
+    record = NewRecord(1, KEYS[0], b"v", partition=(java(KEYS[0], 3) + 1) % 3)
+
+    rejected = list_rejected(
+        ProduceGuard("orders", is_partition_chosen=True), [record], look_at([], Partitioner.MURMUR2, 3)
+    )
+
+    assert len(rejected) == 1
 
 
 def test_an_accepted_partition_is_not_rejected():

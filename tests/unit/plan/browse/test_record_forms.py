@@ -234,11 +234,11 @@ def test_a_short_first_line_that_arrives_byte_by_byte_is_not_kept_waiting():
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"])
-@pytest.mark.parametrize("word", ["order", "заказ", "中"])
+@pytest.mark.parametrize("word", ["order", "заказ", "中", "中上中", "上海", "Њива"])
 def test_utf_32_and_unmarked_utf_16_are_refused_before_any_record(encoding, word):
     lines = LineSplitter().split(f"{word}\n{word}\n".encode(encoding))
 
-    with pytest.raises(InputLineError, match=r"line 1: it contains a zero byte.*save the input in UTF-8"):
+    with pytest.raises(InputLineError, match=r"it (contains a zero byte|isn't valid UTF-8).*save the input in UTF-8"):
         next(lines)
 
 
@@ -246,7 +246,6 @@ def test_utf_32_and_unmarked_utf_16_are_refused_before_any_record(encoding, word
     ("second", "problem"),
     [
         ("café\n".encode("latin-1"), "isn't valid UTF-8"),
-        ("appended\n".encode("utf-16-le"), "contains a zero byte"),
         (b"one\rtwo\r", "contains a carriage return"),
     ],
 )
@@ -254,6 +253,17 @@ def test_a_line_that_would_be_misread_is_refused_after_those_before_it(second, p
     lines = LineSplitter().split(b"fine\n" + second + b"\n")
     assert next(lines) == (1, "fine")
     with pytest.raises(InputLineError, match=f"line 2: it {problem}"):
+        next(lines)
+
+
+def test_a_zero_byte_later_in_a_stream_is_refused_after_the_lines_before_it():
+    splitter = LineSplitter()
+    assert list(splitter.split(b"first\n")) == [(1, "first")]
+
+    lines = splitter.split(b"fine\n" + "appended\n".encode("utf-16-le"))
+
+    assert next(lines) == (2, "fine")
+    with pytest.raises(InputLineError, match="line 3: it contains a zero byte"):
         next(lines)
 
 
