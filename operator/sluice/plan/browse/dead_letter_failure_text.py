@@ -5,11 +5,13 @@ from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.dead_letters import CLOUD_STREAM_HEADERS, REASON_HEADER, SOURCE_HEADER, find_root_cause
+from sluice.plan.records.dead_letter_failures import CLOUD_STREAM, choose_failure, name_headers
 
 _SMALL_RYE: Final = ("dead-letter-", "delayed-retry-")
 _SPRING: Final = ("kafka_dlt-", "kafka_")
 _ORIGINS: Final = ("__connect.errors.", "__dlq.errors.", *(f"{prefix}original-" for prefix in _SPRING), *_SMALL_RYE)
 """Prefixes of the headers ``topic``, ``partition`` and ``offset``."""
+_NAMES: Final = {names.topic: names for names in (*map(name_headers, _ORIGINS), CLOUD_STREAM)}
 _CLASSES: Final = (
     "__connect.errors.exception.class.name",
     *(f"{prefix}{end}-fqcn" for end in ("exception-cause", "exception", "key-exception") for prefix in _SPRING),
@@ -37,7 +39,7 @@ FAILURE_PREFIXES: Final = (
 
 @dataclass(frozen=True, slots=True)
 class RecordFailure:
-    """The place where a dead letter failed first, and the reason of its latest failure.
+    """The origin of a dead letter, and the reason of its latest failure.
 
     ``topic`` is None if Kafka Streams failed without a record, in a punctuation.
     """
@@ -55,18 +57,23 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
     by_name = dict(headers)
     if f"{_STREAMS}topic" in by_name:
         return _read_streams_failure(by_name)
-    # The origin is that of the first failure, and the reason is that of the latest one.
     in_order = _sort_oldest_first(headers)
-    oldest = dict(reversed(in_order))
-    prefix = _find_origin_prefix(in_order)
-    if prefix:
-        topic, *numbers = (oldest.get(prefix + name, b"") for name in ("topic", "partition", "offset"))
+    latest = dict(in_order)
+    chosen = choose_failure(((name.encode(), value) for name, value in in_order), _NAMES)
+    reason = _read_reason(latest)
+    binary = False
+    if chosen is None:
+        topic, *numbers = latest.get(SOURCE_HEADER, b"").rsplit(b"/", 2)
     else:
-        topic, *numbers = oldest.get(SOURCE_HEADER, b"").rsplit(b"/", 2)
+        names, found = chosen
+        topic, numbers = found.topic, [found.partition, found.offset]
+        binary = names.topic.endswith(b"original-topic")
+        if names == CLOUD_STREAM:
+            reason = _read_cloud_stream_reason(latest)
     if not topic or len(numbers) != 2:
-        return _read_cloud_stream_failure(oldest, dict(in_order))
-    partition, offset = (_read_number(number, binary=prefix.startswith(_SPRING)) for number in numbers)
-    return RecordFailure(topic.decode(errors="replace"), partition, offset, _read_reason(dict(in_order)))
+        return None
+    partition, offset = (_read_number(number, binary=binary) for number in numbers)
+    return RecordFailure(topic.decode(errors="replace"), partition, offset, reason)
 
 
 def _sort_oldest_first(headers: Sequence[tuple[str, bytes | None]]) -> list[tuple[str, bytes]]:
@@ -75,15 +82,6 @@ def _sort_oldest_first(headers: Sequence[tuple[str, bytes | None]]) -> list[tupl
     in_order = [header for header in reversed(headers) if header[0].startswith(_SMALL_RYE)]
     in_order += [header for header in headers if not header[0].startswith(_SMALL_RYE)]
     return [(name, value) for name, value in in_order if value]
-
-
-def _find_origin_prefix(headers: Sequence[tuple[str, bytes]]) -> str:
-    """The prefix of the first header that contains a failed record's topic; empty if there is none."""
-    for name, _ in headers:
-        for prefix in _ORIGINS:
-            if name == f"{prefix}topic":
-                return prefix
-    return ""
 
 
 def _read_reason(headers: Mapping[str, bytes]) -> str | None:
@@ -110,20 +108,9 @@ def _read_streams_failure(latest: Mapping[str, bytes | None]) -> RecordFailure:
     )
 
 
-def _read_cloud_stream_failure(oldest: Mapping[str, bytes], latest: Mapping[str, bytes]) -> RecordFailure | None:
-    """None unless the partition is in Spring Cloud Stream's binary form, since applications use these names too."""
-    topic = oldest.get("x-original-topic")
-    partition = oldest.get("x-original-partition", b"")
-    if topic is None or len(partition) != 4:
-        return None
+def _read_cloud_stream_reason(latest: Mapping[str, bytes]) -> str | None:
     exception = find_root_cause(latest.get("x-exception-stacktrace")) or latest.get("x-exception-fqcn")
-    parts = [exception, latest.get("x-exception-message")]
-    return RecordFailure(
-        topic.decode(errors="replace"),
-        _read_number(partition, binary=True),
-        _read_number(oldest.get("x-original-offset", b""), binary=True),
-        b": ".join(filter(None, parts)).decode(errors="replace") or None,
-    )
+    return b": ".join(filter(None, (exception, latest.get("x-exception-message")))).decode(errors="replace") or None
 
 
 def _read_number(data: bytes, *, binary: bool) -> int | None:

@@ -20,7 +20,7 @@ from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSam
 from sluice.plan.streams_applications import has_internal_name
 from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
-from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_origin, read_original_time
+from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_letter_failure
 from sluice.worker.selection.header_changes import count_replays
 from sluice.worker.selection.record_rules import RedriveRules, ValueRule
 from sluice.worker.selection.schema_validation import Wrong, compile_validators
@@ -180,8 +180,7 @@ class RedriveRouting:
         letters = []
         for at, end, count, offset, is_empty, has_key in rows:
             headers = read_headers(data, at, end, count)
-            origin = read_origin(self._format, data, headers)
-            time_ms = read_original_time(self._format, data, headers)
+            origin, time_ms, _ = read_letter_failure(self._format, data, headers)
             # Without a key and a value, it only points to its original, which is impossible without an offset.
             if is_empty and self.originals is not None and origin is not None and origin.offset is None:
                 origin = None

@@ -7,10 +7,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.api.dead_letters import find_root_cause
-from sluice.kafka.records.headers import Header
 from sluice.plan.browse.dead_letter_failure_text import RecordFailure, read_failure
 from sluice.plan.group.dead_letters import failure_reason
-from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_original_time
+from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, find_failure
 from tests.support.cloud_stream import WRAPPER, make_cloud_stream_headers
 from tests.unit.worker.selection.dead_letters import SPRING, headers_of, read
 
@@ -22,12 +21,7 @@ def read_reason(headers):
 
 
 def read_time(headers):
-    data = b""
-    found = []
-    for name, value in headers:
-        found.append(Header(name.encode(), len(data), len(data), len(data) + len(value), False))
-        data += value
-    return read_original_time(SPRING, data, found)
+    return find_failure(SPRING, [(name.encode(), value) for name, value in headers]).time_ms
 
 
 def test_a_record_that_failed_twice_has_its_first_origin_and_its_latest_reason():

@@ -46,7 +46,6 @@ from tests.unit.worker.selection.dead_letters import (
     SHARE,
     SMALL_RYE,
     SPRING,
-    STREAMS,
     WAYS,
     Headers,
     headers_of,
@@ -67,11 +66,11 @@ formats = st.sampled_from(DeadLetterFormat)
 
 
 @given(formats, origins, origins)
-def test_what_they_write_is_read_and_the_oldest_one_counts_except_with_streams(
-    format_: DeadLetterFormat, origin: RecordOrigin, later: RecordOrigin
+def test_what_they_write_is_read_and_the_latest_failure_counts(
+    format_: DeadLetterFormat, origin: RecordOrigin, inherited: RecordOrigin
 ) -> None:
-    written = [headers_of(format_, origin), headers_of(format_, later)]
-    first, second = reversed(written) if format_ in (SMALL_RYE, STREAMS) else written
+    written = [headers_of(format_, inherited._replace(topic="elsewhere")), headers_of(format_, origin)]
+    first, second = reversed(written) if format_ is SMALL_RYE else written
     headers: Headers = [("other", b"x"), *first, *second]
     expected = origin if format_ is SHARE else origin._replace(offset=None)
     assert read(format_, headers) == expected

@@ -24,7 +24,7 @@ from sluice.plan.records.partitioner_inference import KeySample, infer_partition
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.times import round_to_ms_or_none
-from sluice.worker.selection.dead_letter_origin import find_original_time
+from sluice.worker.selection.dead_letter_origin import find_failure
 
 _PARTITIONS: Final = 16
 """Partitions whose keys or sizes are sampled. The topics of one replay share them, but each gets at least two."""
@@ -92,7 +92,7 @@ class RangeSampler:
     def _read_time(self, record: Record) -> int:
         if self._spec.mode is not Mode.REDRIVE:
             return record.timestamp
-        original_ms = find_original_time(self._spec.redrive.format, _list_headers(record))
+        original_ms = find_failure(self._spec.redrive.format, _list_headers(record)).time_ms
         return record.timestamp if original_ms is None else original_ms
 
     async def read_keys(self) -> KeySample | None:

@@ -1,0 +1,56 @@
+"""Chooses the failure that a dead letter is about, if its headers describe several.
+
+A record gets further headers in each retry topic. But many frameworks also pass a record's headers on to the records
+that an application writes, so earlier failures may be those of another record, in another topic.
+"""
+
+import re
+from collections import defaultdict, deque
+from collections.abc import Iterable, Mapping
+from typing import Final, NamedTuple
+
+_RETRY_TOPIC: Final = re.compile(rb"(?:^|[-._])(?:retry|dlt|dlq)(?:[-._]?\d++[a-z]{0,3})?$", re.IGNORECASE)
+_INT_BYTES: Final = 4
+
+
+class FailureHeaders[Value](NamedTuple):
+    """The names or the values of the headers that a client writes for one failure."""
+
+    topic: Value
+    partition: Value
+    offset: Value
+    time: Value
+    group: Value
+
+
+def name_headers(prefix: str, time: str = "", group: str = "") -> FailureHeaders[bytes]:
+    """The names of a client's headers. Those of the topic, the partition and the offset begin with the ``prefix``."""
+    names = (f"{prefix}topic", f"{prefix}partition", f"{prefix}offset", time, group)
+    return FailureHeaders(*(name.encode() for name in names))
+
+
+CLOUD_STREAM: Final = name_headers("x-original-", "x-original-timestamp")
+
+
+def choose_failure(
+    oldest_first: Iterable[tuple[bytes, bytes]], names_by_topic_header: Mapping[bytes, FailureHeaders[bytes]]
+) -> tuple[FailureHeaders[bytes], FailureHeaders[bytes]] | None:
+    """The names and values of the headers of the latest failure outside a retry topic, or else of the first failure.
+
+    A missing header has an empty value.
+    """
+    values: defaultdict[bytes, deque[bytes]] = defaultdict(deque)
+    failures = []
+    for name, value in oldest_first:
+        values[name].append(value)
+        if name in names_by_topic_header:
+            failures.append(names_by_topic_header[name])
+    chosen = None
+    for names in failures:
+        found = FailureHeaders(*(values[name].popleft() if name and values[name] else b"" for name in names))
+        # Applications use the names of Spring Cloud Stream too, but not its binary form.
+        if names == CLOUD_STREAM and len(found.partition) != _INT_BYTES:
+            continue
+        if chosen is None or not (found.topic == chosen[1].topic or _RETRY_TOPIC.search(found.topic)):
+            chosen = names, found
+    return chosen
