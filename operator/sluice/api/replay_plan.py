@@ -213,8 +213,8 @@ class ReplayPlan(Model):
     gaps: dict[str, str] | None = Field(
         default=None,
         description=(
-            "With `mode: Redrive` or `Dismiss`: for each partition, the offsets between its `start` and `end` that "
-            "the plan leaves out, such as `3-5,9`. These dead letters are no longer waiting, or weren't chosen."
+            "For each partition, the offsets between its `start` and `end` that the plan leaves out, such as `3-5,9`: "
+            "dead letters that are no longer waiting or weren't chosen, or an archive's gaps after the end time."
         ),
     )
     partitions: list[PartitionRange] = Field(default_factory=list, description="The range of each partition.")

@@ -211,6 +211,9 @@ class Feeder:
                 "or because the topic was created again"
             )
         until = min(first, partition.end)
+        if (after_gap := partition.selection.gaps.skip(lost_from)) > lost_from:  # the plan leaves these offsets out
+            partition.selection.epochs.skip(lost_from)
+            return OutputBatch(NOTHING, 0, min(until, after_gap))
         if not self._skip_expired:
             fate = fate or (
                 f"were deleted from the source before they were copied (the partition now starts at offset {first}). "

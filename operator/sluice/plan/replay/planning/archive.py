@@ -1,6 +1,5 @@
 """Plans a replay from an archive: which topic id it reads, who may read it, and which offsets are missing."""
 
-import sys
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
@@ -78,15 +77,13 @@ def find_seam_gaps(place: PartitionId, start: int, end: int, live_start: int) ->
     return before, [Gap(place, end, live_start, GapCause.EXPIRED)] if end < live_start else []
 
 
-def find_later_gap(spec: ReplayJobSpec, archived: SourceInArchive, number: int, later_from: int) -> int | None:
-    """The first offset from ``later_from`` on that workers couldn't get past in a partition; None if there is none.
+def list_later_gaps(archived: SourceInArchive | None, needed: Ranges, ranges: Ranges) -> list[Gap]:
+    """The gaps in those parts of the ``ranges`` that follow the ``needed`` offsets, and are only read for late records.
 
-    The catalog shows that the records from ``later_from`` on are later than the range. A range that is only read on to
-    find late records ends at such a gap, because the gap would otherwise refuse every earlier range for good.
+    Workers step over these gaps, each of which would otherwise refuse every earlier range for good.
     """
-    blocking = archived.stranded if spec.source.on_expired is OnExpired.SKIP else archived.gaps
-    gaps = _cut_gaps(blocking, {number: (later_from, sys.maxsize)}, GapCause.EXPIRED)
-    return gaps[0].first if gaps else None
+    later = {number: (needed[number][1], end) for number, (_, end) in ranges.items()}
+    return _cut_gaps(archived.gaps, later, GapCause.EXPIRED) if archived else []
 
 
 def include_lost_starts(
@@ -170,20 +167,18 @@ def _explain_start_before_archive(
 
 
 def list_archive_warnings(
-    spec: ReplayJobSpec, asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, in_times: Ranges
+    spec: ReplayJobSpec, asked: Mapping[int, AskedBounds], observed: PlanInput, needed: Ranges, in_times: Ranges
 ) -> list[ReplayWarning]:
     """Warnings about the parts of a range that a replay from an archive doesn't copy.
 
-    ``in_times`` are the ``ranges`` without the offsets that are only read to find late records.
+    Gaps count in the ``needed`` offsets. ``in_times`` lack the offsets that are only read to find late records.
     """
     if (archived := observed.archived) is None:
         return []
     name = observed.source.name
     warnings = warn_of_purged_records(name)
-    if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
+    if missing := _cut_gaps(archived.gaps, needed, GapCause.EXPIRED):
         warnings.append(warn_of_archive_gaps(missing))
-    if stops := _find_stopping_gaps(asked, archived, ranges):
-        warnings.append(warn_of_stop_at_gaps(stops))
     if compacted := _cut_gaps(archived.gaps, in_times, GapCause.COMPACTED):
         is_table = "compact" in observed.target_config.get("cleanup.policy", "")
         warnings.append(warn_of_revived_keys(compacted) if is_table else warn_of_missing_tombstones(compacted))
@@ -204,21 +199,6 @@ def list_archive_warnings(
 def warn_of_archive_gaps(gaps: Sequence[Gap]) -> str:
     """Parts of the range aren't in the archive."""
     return f"the archive lacks {_describe_gaps(gaps)}. These offsets are skipped, and counted in progress.expired"
-
-
-def _find_stopping_gaps(asked: Mapping[int, AskedBounds], archived: SourceInArchive, ranges: Ranges) -> list[Gap]:
-    """The gaps at which ranges by time end."""
-    ends = {(number, end) for number, (_, end) in ranges.items() if asked[number].to_time is not None}
-    return [gap for gap in archived.gaps if gap.cause is GapCause.EXPIRED and (gap.place.partition, gap.first) in ends]
-
-
-@warning_sentence(WarningCode.LATE_RECORDS_UNREAD)
-def warn_of_stop_at_gaps(gaps: Sequence[Gap]) -> str:
-    """The search for late records ends where the archive has a gap."""
-    return (
-        f"the archive lacks {_describe_gaps(gaps)} after records that are already later than the range, so the replay"
-        " doesn't look for late records from there on"
-    )
 
 
 @warning_sentence(WarningCode.TOMBSTONES_MAY_BE_MISSING)

@@ -16,6 +16,7 @@ from sluice.api.replay_target import TargetPartitioning
 from sluice.manifests.names import content_hash
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.ledger_key import record_settings
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import (
@@ -133,13 +134,25 @@ class _FrozenTopic:
             for number, span in self.ranges.items()
         }
 
+    @property
+    def needed(self) -> Ranges:
+        """The offsets that an archive must contain. Only the plan of a single topic can leave out later gaps."""
+        return self.in_times if self.name is None else self.ranges
+
+    def list_gaps(self) -> dict[int, OffsetRanges]:
+        """The offsets that the plan leaves out."""
+        gaps = {number: partition.gaps for number, partition in self.observed.partitions.items()}
+        for gap in archive.list_later_gaps(self.observed.archived, self.needed, self.ranges):
+            gaps[gap.place.partition] |= OffsetRanges.between(gap.first, gap.end)
+        return gaps
+
     def list_warnings(self, now: datetime) -> list[ReplayWarning]:
         """Warnings about the topic's replay."""
         return [warning for view in self.observed.split_by_target() for warning in self._warnings(view, now)]
 
     def _warnings(self, view: PlanInput, now: datetime) -> list[ReplayWarning]:
         of_source = [
-            *archive.list_archive_warnings(self.spec, self.asked, view, self.ranges, self.in_times),
+            *archive.list_archive_warnings(self.spec, self.asked, view, self.needed, self.in_times),
             *range_warnings.list_range_warnings(self.spec, self.asked, view, self.ranges, now),
             *target_warnings.future_warnings(view, self.in_times),
         ]
@@ -172,7 +185,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     frozen = [_freeze(part, part_input, now, several=len(parts) > 1) for part, part_input in parts]
     problems = [problem for part, view in views for problem in _list_problems(part, view)]
     problems.append(selection.explain_large_schemas([(part, found.schemas) for part, found in parts]))
-    problems += (archive.explain_refused_archive(one.spec, one.asked, one.observed, one.ranges) for one in frozen)
+    problems += (archive.explain_refused_archive(one.spec, one.asked, one.observed, one.needed) for one in frozen)
 
     topics = [source.build_topic_plan(len(frozen)) for source in frozen]
     partitions, common = _assign_partitions(frozen, spec.parallelism)
@@ -195,7 +208,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         tombstone_targets=list_tombstone_targets(spec, observed) or None,
         **_build_topic_fields(topics),
     )
-    plan = with_gaps(plan, {number: partition.gaps for number, partition in first.partitions.items()})
+    plan = with_gaps(plan, frozen[0].list_gaps())
     plan = with_plan_hash(spec, with_warnings(plan, warnings))
     if refusal := _join_problems(problems):
         return PlanResult(None, refusal, refused_plan=plan)
@@ -467,9 +480,7 @@ def _find_end(spec: ReplayJobSpec, asked: AskedBounds, observed: PlanInput, numb
     tail = observed.partitions[number].tail
     if asked.to_time is None or tail is None:
         return asked.to_offset
-    if tail.certain or spec.source.range.read_to_end is False:
-        return tail.end
-    return archive.find_later_gap(spec, observed.archived, number, tail.end) if observed.archived else None
+    return tail.end if tail.certain or spec.source.range.read_to_end is False else None
 
 
 def _explain_unplannable(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
