@@ -39,6 +39,12 @@ from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _MOST_NAMED: Final = 20
+_HARMLESS_REST: Final = {
+    WarningCode.START_DELETED: WarningCode.DELETED_START_SKIPPED,
+    WarningCode.END_NOT_REACHED: WarningCode.END_AFTER_LATEST,
+    WarningCode.OTHER_TOPIC_UNREAD: WarningCode.OTHER_TOPIC_LEFT_OUT,
+}
+"""Plans of 0.6.0 have these risks' codes in harmless cases too, so they count only if a new plan has them."""
 _WHOLE: Final = "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
 _RECREATED: Final = (
     "this ReplayJob started earlier with a different spec, and one of its topics was deleted and created again since "
@@ -206,7 +212,7 @@ def _plan_continuation(
 
     copied_offsets = range_plan.offsets - continued.offsets
     warnings = [_explain_continuation(own, copied_offsets, range_plan.offsets, runs)]
-    warnings += _merge_warnings(full_plan, range_plan)
+    warnings += _merge_warnings(spec, full_plan, range_plan)
     if range_plan is full_plan and _has_copied_starts(spec, full_plan, _index_copied(runs)):
         warnings = [warning for warning in warnings if warning.code is not WarningCode.START_DELETED]
     if any(run.offsets and run.plan.expression_rules != choose_rules(spec) for run in runs):
@@ -255,9 +261,14 @@ def _continue_topics(
     ]
 
 
-def _merge_warnings(whole: ReplayPlan, base: ReplayPlan) -> list[ReplayWarning]:
+def _merge_warnings(spec: ReplayJobSpec, whole: ReplayPlan, base: ReplayPlan) -> list[ReplayWarning]:
     """The warnings of a continued plan: about the range as of its freezing, about all else as of now."""
-    frozen = [warning for warning in read_warnings(base) if is_range_warning(warning)]
+    confirmed = {*(spec.accept or ()), *(warning.code for warning in read_warnings(whole))}
+    frozen = [
+        warning if warning.code in confirmed else replace(warning, code=_HARMLESS_REST.get(warning.code, warning.code))
+        for warning in read_warnings(base)
+        if is_range_warning(warning)
+    ]
     return [*frozen, *(warning for warning in read_warnings(whole) if not is_range_warning(warning))]
 
 
