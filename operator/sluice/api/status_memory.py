@@ -37,6 +37,7 @@ MEMORY_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     ),
     "Topic": (
         "configKeys",
+        "expiredBefore",
         "floors[].earlierConsent",
         "ignoredConfig",
         "initialPartitions",

@@ -1,5 +1,6 @@
 """Topic: one Kafka topic, its partitions and configuration."""
 
+from datetime import datetime
 from enum import StrEnum
 from typing import Annotated, Final
 
@@ -251,6 +252,9 @@ class TopicStatus(Status):
     initial_partitions: int | None = Field(
         default=None,
         description="Number of partitions with which Sluice created the topic for this object. Missing if the topic was adopted or restored, or if an earlier release created it.",
+    )
+    expired_before: datetime | None = Field(
+        default=None, description="Time before which records may have expired, before Sluice raised `retention.ms`."
     )
     replicas: int | None = Field(default=None, description="Number of replicas of each partition in Kafka.")
     schema_: SchemaStatus | None = Field(

@@ -1,4 +1,4 @@
-"""Reads the records behind the offset that Kafka finds for a range's end time, to check that the range ends there."""
+"""Reads the records behind an offset, to check that a range by time ends there, or to measure a short log."""
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -64,6 +64,19 @@ async def read_range_ends(
         place: find_range_tail(end.found, end.stable, end.to_ms, end.late_ms, behind[place], samples[place])
         for place, end in ends.items()
     }
+
+
+async def measure_logs(read_at: ReadAt, logs: Mapping[TopicPartition, range], beside: int) -> dict[TopicPartition, int]:
+    """At least the bytes of the batches in each of those ``logs`` that are short enough to be read to their end."""
+    reader, sizes = TimeReader(0), dict.fromkeys(logs, 0)
+
+    def read(at: PartitionOffset, data: bytes | None) -> RecordTimes | None:
+        sizes[at[0]] += len(data or b"")
+        return reader.read_times(data, at[1], str(at[0]))
+
+    ends = {place: EndCandidate(log.start, log.stop, 0, 0) for place, log in logs.items()}
+    behind = await _read_behind(read_at, ends, BYTES_BEHIND_IN_ALL // (len(logs) * beside), read)
+    return {place: sizes[place] for place, times in behind.items() if times and times.end >= logs[place].stop}
 
 
 async def _read_behind(

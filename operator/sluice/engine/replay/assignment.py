@@ -20,6 +20,7 @@ from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.selection import replay_mark
 from sluice.plan.replay.planning.target import map_partitions, origin_prefix, position_topics
+from sluice.plan.replay.planning.tombstones import is_target_older
 from sluice.plan.replay.planning.topics import dead_letter_topic, watched_group
 from sluice.plan.times import round_to_ms_or_none
 from sluice.schema.schema import NO_SCHEMAS, Schemas
@@ -84,7 +85,7 @@ def build_assignment(
         limits=WorkerLimits(buffer_bytes=_NARROW_BYTES)
         if job.spec.ordering is Ordering.SKIP_SUPERSEDED
         else WorkerLimits(),
-        rules=_build_rules(job, schemas[0], _build_dead_letters(job, plan, limits)),
+        rules=_build_rules(job, plan, schemas[0], _build_dead_letters(job, plan, limits)),
         partitioning=_build_partitioning(job, plan) if redrive is None else None,
         redrive=redrive,
         sharing=plan.epoch,
@@ -121,8 +122,10 @@ def _build_topics(
     )
 
 
-def _build_rules(job: ReplayJob, schemas: Schemas, dead: DeadLetterTopic | None) -> RecordRules:
+def _build_rules(job: ReplayJob, plan: ReplayPlan, schemas: Schemas, dead: DeadLetterTopic | None) -> RecordRules:
     record_rules = build_record_rules(job.spec, replay_mark(job.namespace, job.name, job.spec.run_id), schemas, dead)
+    if plan.tombstone_targets and is_target_older(job.spec):
+        record_rules = replace(record_rules, target_is_older=True)
     if record_rules.mark is None and not record_rules.skip_present:
         return record_rules
     return replace(record_rules, origin=origin_prefix(job.spec, job.namespace))

@@ -33,6 +33,7 @@ from sluice.plan.topic.applied_retention_tracking import (
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
 from sluice.plan.topic.config_validation import find_doubtful_limits
+from sluice.plan.topic.earlier_retention import find_expiry_before_raise
 from sluice.plan.topic.partitioners import find_initial_partitions
 from sluice.plan.topic.retention_check_findings import RetentionVerdict
 
@@ -50,6 +51,16 @@ async def refuse_invalid_specs(scan: TopicScan) -> Reports:
     return {
         key: problem_to_error(problem) for key, problem in problems.items() if problem.reason is Reason.INVALID_SPEC
     }
+
+
+async def record_expiry(scan: TopicScan, topic: Topic) -> StepReport | None:
+    """Step: before a retention is raised, record how far it has reached, so that replays can tell what is missing."""
+    expired = find_expiry_before_raise(scan.observed[topic.key], scan.plans[topic.key], scan.context.clock())
+    if expired is None or expired < (topic.status.expired_before or expired):
+        return None
+    if expired != topic.status.expired_before:
+        await conditions.write_fields(scan.context, topic, {"expiredBefore": conditions.format_time(expired)})
+    return StepReport({"expired_before": expired})
 
 
 async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
@@ -146,6 +157,7 @@ def _build_status(
         origin=TopicOrigin.CREATED if plan.create else topic_origin(topic, found),
         partitions=plan.partitions or len(found.partitions),
         initial_partitions=len(found.partitions) if plan.create else find_initial_partitions(topic, found.id),
+        expired_before=topic.status.expired_before if topic.status.topic_id == found.id else None,
         replicas=found.replication_factor,
         retention=applied_retention(topic, plan.retention, plan.refused),
         retention_generation=applied_generation(topic, plan.refused | plan.ignored),

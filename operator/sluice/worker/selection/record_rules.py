@@ -22,6 +22,7 @@ _LATER: Final = frozenset(
         "values",
         "mappings",
         "keeps_tombstones",
+        "target_is_older",
     }
 )
 """Fields that are serialized only if set, since workers of an earlier release don't know them."""
@@ -118,6 +119,7 @@ class RecordRules:
     to the target. None: they are JSON. ``mappings`` convert records from the one to the other.
 
     ``keeps_tombstones``: a tombstone that the filter doesn't match is judged by its key, as `TombstoneKeeper` does.
+    ``target_is_older``: the target's records are known to precede such tombstones, whatever their timestamps.
     """
 
     key: BytesMatch | None = None
@@ -140,6 +142,7 @@ class RecordRules:
     origin: str = ""
     mappings: tuple[VersionMapping, ...] = ()
     keeps_tombstones: bool = False
+    target_is_older: bool = False
 
     @property
     def remembers(self) -> bool:

@@ -73,7 +73,8 @@ class TombstoneKeeper:
         is_deleted, slots = self._look_up(hashes)
         if len(slots):
             rows = keyed[is_deleted]
-            self._matched_ms[slots] = np.where(self._match_in_target(columns, rows), columns.timestamps[rows], _NEVER)
+            times = _BEFORE_START if self._rules.target_is_older else columns.timestamps[rows]
+            self._matched_ms[slots] = np.where(self._match_in_target(columns, rows), times, _NEVER)
 
     def select(self, columns: RecordColumns, in_range: Mask, written: Mask) -> Mask:
         """Note the keys of the ``written`` records, and return the tombstones ``in_range`` that have to be copied.
@@ -102,8 +103,9 @@ class TombstoneKeeper:
         rules = self._rules
         among = np.zeros(len(columns), np.bool_)
         among[rows] = columns.value_sizes[rows] >= 0
-        # A copy may have provenance headers that its original didn't have.
-        matches = compile_matcher(replace(rules, exclude_replayed=False)).select(columns, among)
+        # A copy may have renamed headers, and provenance headers that its original didn't have.
+        headers = tuple(replace(one, name=dict(rules.rename).get(one.name, one.name)) for one in rules.headers)
+        matches = compile_matcher(replace(rules, headers=headers, exclude_replayed=False)).select(columns, among)
         if rules.expression is not None:
             evaluator = compile_expressions(rules.expression, rules.read_there if rules.mappings else rules.read_by)
             matches = evaluator.select_copies(columns, matches)

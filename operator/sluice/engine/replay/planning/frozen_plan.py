@@ -48,6 +48,7 @@ from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.text import join_sentences
+from sluice.plan.topic.earlier_retention import find_expired_ms
 from sluice.plan.topic.until_consumed import trim_delay_ms
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
@@ -119,7 +120,7 @@ async def make_frozen_plan(
     if planned.plan is not None and not whole_range:
         checks = await TargetChecks.prepare(context, kafkas, job, observations, planned.plan)
         of_retention = await checks.check_retention()
-        checked = add_warnings(await checks.place_keys(), of_retention)
+        checked = add_warnings(await checks.place_keys(), [*of_retention, *await checks.check_tombstones()])
         checks.wait_for_topics(read_warnings(checked), has_problems=problems is not None)
         problems = join_sentences(filter(None, [problems, *await checks.check_order()])) or None
         planned = replace(planned, plan=checked)
@@ -180,6 +181,7 @@ async def _observe_sources(
             notes=(*observation.notes, *of_expressions, *await warn_of_other_schema(context, part)),
             target_keep_ms=keep_ms,
             source_keep_ms=trim_delay_ms(observation.source.id, context.index.list("Topic")),
+            source_expired_ms=find_expired_ms(observation.source.id, context.index.list("Topic")),
             schemas=schemas,
             boundary=boundary,
             shared_registry=shares_registry(context, job),

@@ -25,7 +25,7 @@ from sluice.journal.snapshot_lookup import look_up_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
 from sluice.kafka.offset_at_time import find_undated_partitions
-from sluice.kafka.range_end import EndCandidate, read_range_ends
+from sluice.kafka.range_end import EndCandidate, measure_logs, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import TimeBounds, is_dated
@@ -107,7 +107,7 @@ async def observe_replay(
     latest_accepted = _latest_time_for_all(targets, now)
     with name_cluster_in_errors(kafkas.source_label):
         log = archived.log if archived else source_admin
-        partitions = await _observe_partitions(log, job, ranges, latest_accepted, beside, now)
+        partitions = await _observe_partitions(log, job, source, ranges, latest_accepted, beside, now)
         unstable = [
             place for place in ranges if partitions[place.partition].stable < partitions[place.partition].latest
         ]
@@ -260,6 +260,7 @@ def _latest_accepted_time(config: Mapping[str, str], now: datetime) -> int | Non
 async def _observe_partitions(
     admin: KafkaAdmin | ArchivedLog,
     job: ReplayJob,
+    source: TopicDescription,
     asked: Mapping[TopicPartition, AskedBounds],
     latest_taken: int | None,
     beside: int,
@@ -298,6 +299,9 @@ async def _observe_partitions(
     first_dated = await admin.offsets_for_times(dict.fromkeys(trimmed, 0)) if trimmed else {}
     at_first = {place: earliest[place] for place in from_ms if 0 < earliest[place] == starts[place].offset}
     lost_starts = await _find_lost_starts(admin, at_first, from_ms)
+    # A lookup has no timestamp if the late records of the segment that Kafka has searched are all deleted.
+    lost_starts += [place for place in at_first if starts[place].timestamp_ms is None]
+    cut = await _find_cut_segments(admin, source, at_first, beside)
     start_times = {place: starts[place].timestamp_ms or oldest_times.get(place) for place in from_ms}
     halfway_ms = {place: (time + round_to_ms(now)) // 2 for place in at_first if (time := start_times[place])}
     halfway = await admin.offsets_for_times(halfway_ms) if halfway_ms else {}
@@ -320,6 +324,7 @@ async def _observe_partitions(
             has_undated=place in undated,
             from_time_ms=start_times.get(place),
             has_lost_start=place in lost_starts,
+            has_cut_segment=place in cut,
             halfway=halfway[place].offset if place in halfway else None,
         )
         for place in places
@@ -335,6 +340,27 @@ async def _find_lost_starts(
     except KafkaRefusedError:  # the workers may be allowed to read what Sluice's own user may not
         return []
     return [at for at, batch in batches.items() if batch.first < earliest[at] and batch.timestamp_ms >= from_ms[at]]
+
+
+async def _find_cut_segments(
+    admin: KafkaAdmin | ArchivedLog, source: TopicDescription, earliest: Mapping[TopicPartition, int], beside: int
+) -> list[TopicPartition]:
+    """The partitions whose replicas all have more bytes than can be read, because their log starts within a segment.
+
+    One such replica proves nothing: a follower takes the start from its leader, whose segments begin elsewhere.
+    """
+    if not earliest or isinstance(admin, ArchivedLog):
+        return []
+    try:
+        replicas = [one for folder in await admin.describe_log_dirs() for one in folder.replicas]
+        # The ends are read after the sizes, so that new records can't look like deleted ones.
+        ends = await admin.latest_offsets(list(earliest))
+        readable = await measure_logs(admin.read_at, {at: range(earliest[at], ends[at]) for at in earliest}, beside)
+    except KafkaRefusedError:
+        return []
+    sizes = {(one.partition, one.broker): one.size_bytes for one in replicas if one.topic == source.name}
+    smallest = {one.id: min(sizes.get((one.id, broker), 0) for broker in one.replicas) for one in source.partitions}
+    return [place for place, size in readable.items() if size < smallest[place.partition]]
 
 
 def _list_lookup_times(

@@ -26,7 +26,7 @@ from sluice.kafka.errors import name_cluster_in_errors
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.records.partitioner_inference import KeySample
 from sluice.plan.records.record_expiry import TopicExpiry
-from sluice.plan.replay.planning import pending_topics, target_retention
+from sluice.plan.replay.planning import pending_topics, target_retention, tombstones
 from sluice.plan.replay.planning.key_placement import (
     SampledKeys,
     list_grown_targets,
@@ -148,6 +148,18 @@ class TargetChecks:
             return SampledKeys(no_keys, by_topic)
         with name_cluster_in_errors(self._source_label):
             return SampledKeys(await source.sampler.read_keys(), by_topic)
+
+    async def check_tombstones(self) -> list[ReplayWarning]:
+        """Warnings about compacted targets that may have keys of an earlier range, which workers can't recognize."""
+        continued = {part.topic for part in self._plan.partitions if 0 < part.start < part.end}
+        return [
+            tombstones.warn_of_unknown_keys(target.name, reason)
+            for source in self._sources
+            if (target := source.found.target).name in (self._plan.tombstone_targets or ())
+            and continued & {None, source.found.source.name}
+            and (reason := tombstones.explain_unknown_keys(source.spec, source.found))
+            and await read_logs(self._admin, target)
+        ]
 
     # Retention
 

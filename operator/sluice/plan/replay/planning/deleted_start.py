@@ -76,6 +76,8 @@ def _has_lost_only_older(observed: PlanInput, partition: SourcePartition, since_
     config = observed.source_config
     if config is None or partition.has_lost_start or observed.archive_with_deleted is not None:
         return False
+    if partition.has_cut_segment and observed.source_keep_ms is None:  # retention deletes only whole segments
+        return False
     ages_ms = [] if observed.source_keep_ms is None else [observed.source_keep_ms]
     if "delete" in config.get("cleanup.policy", ""):
         ages_ms.append(int(config.get("retention.ms", -1)))
@@ -83,11 +85,11 @@ def _has_lost_only_older(observed: PlanInput, partition: SourcePartition, since_
         largest_batch = int(config.get("max.message.bytes", DEFAULT_MAX_BATCH_BYTES))
         if 0 <= int(config.get("retention.bytes", -1)) <= (partition.latest - partition.earliest) * largest_batch:
             return False
-    shortest_ms = min((age for age in ages_ms if age >= 0), default=None)
-    if shortest_ms is None:
-        return False
     now_ms = round_to_ms(now.replace(microsecond=0))
-    kept_from_ms = now_ms - shortest_ms
+    limits_ms = [observed.source_expired_ms, *(now_ms - age for age in ages_ms if age >= 0)]
+    kept_from_ms = max(filter(None, limits_ms), default=None)
+    if kept_from_ms is None:
+        return False
     return kept_from_ms <= since_ms and _may_have_been_quiet(partition, kept_from_ms, now_ms)
 
 
@@ -149,7 +151,7 @@ def warn_of_older_expired_records(partitions: str) -> str:
     """The topic was quiet before the range, so that no older record shows where the range begins."""
     return (
         f"no record from before the range remains in {partitions}. The topic's retention hasn't reached the range, so "
-        "the range is complete unless a client has deleted records, or the retention used to be shorter"
+        "the range is complete unless a client has deleted records, or has changed the retention"
     )
 
 

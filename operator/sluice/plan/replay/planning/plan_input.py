@@ -73,7 +73,8 @@ class SourcePartition:
         stable: the last stable offset; ``latest`` is the high watermark.
         from_time: the first offset at or after the range's start time; None if no record is that late.
         from_time_ms: the timestamp at ``from_time``.
-        has_lost_start: whether the first batch shows that a client has deleted records from the start time on.
+        has_lost_start: whether Kafka still shows the timestamp of a deleted record from the start time on.
+        has_cut_segment: whether the first segment has deleted records; set only where ``halfway`` may be.
         halfway: the first offset in the second half of the time since the partition's first record; set only if
             earlier records were deleted, and the range starts before that record.
         tail: the offset from which records are, or seem to be, later than the range's end time; None if there is none.
@@ -101,6 +102,7 @@ class SourcePartition:
     has_undated: bool = False
     from_time_ms: int | None = None
     has_lost_start: bool = False
+    has_cut_segment: bool = False
     halfway: int | None = None
 
     def limit_to_times(self, start: int, end: int) -> tuple[int, int]:
@@ -193,6 +195,8 @@ class PlanInput:
     """Age from which Sluice deletes consumed records of the target (``untilConsumedBy``)."""
     source_keep_ms: int | None = None
     """The same for the source."""
+    source_expired_ms: int | None = None
+    """The time before which an earlier, shorter retention of the source may have deleted records."""
     shared_kafka_id: str | None = None
     """Id of the Kafka cluster that is both the source's and the target's, though the spec names two."""
     boundary: RegionBoundary = ANYWHERE

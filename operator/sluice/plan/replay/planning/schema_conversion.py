@@ -134,12 +134,12 @@ def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersio
 
 def list_schema_map(schemas: Schemas, topic_count: int = 1) -> list[SchemaMapping] | None:
     """The mappings as a plan of so many topics shows them, with their effects. Their expressions are in the spec."""
-    lists = limit_lists(_list_changes(schemas), MOST_LISTED_BYTES // topic_count)
+    lists = limit_lists(list_changes(schemas), MOST_LISTED_BYTES // topic_count)
     rows = ({name: value for name, value in asdict(mapping).items() if name != "cel"} for mapping in schemas.mappings)
     return [SchemaMapping.model_validate(row | own) for row, own in zip(rows, lists, strict=True)] or None
 
 
-def _list_changes(schemas: Schemas) -> list[MigrationChanges]:
+def list_changes(schemas: Schemas) -> list[MigrationChanges]:
     """The effects of each mapping on values."""
     source, target = schemas.read_by, schemas.read_there
     texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions} if source else {}
@@ -288,7 +288,7 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
 
 def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[ChangeVerdict, ReplayWarning]]:
     """The gravest difference of each version whose records may not arrive in the target as they are."""
-    for mapping, changes in zip(schemas.mappings, _list_changes(schemas), strict=True):
+    for mapping, changes in zip(schemas.mappings, list_changes(schemas), strict=True):
         target = _name_topic(spec, target=True)  # only here, because a Redrive has no spec.target
         version = f"{describe_version(mapping)} of topic {spec.source.topic}"
         if mapping.by == VersionConversion.INVALID:
