@@ -31,3 +31,5 @@ ENDED: Final = frozenset(
     }
 )
 """Phases that nothing follows by itself; a completed Rewind may still be undone."""
+UNDO_WAITING: Final = "UndoWaiting"
+"""Shown in place of the phase of a completed Rewind while its undo waits."""

@@ -121,7 +121,8 @@ class Rewind(Model):
         json_schema_extra=omit_default(),
         description=(
             "If true, offsets are only moved back, so that the group skips no records. An offset that would have to "
-            "move forward isn't changed."
+            "move forward isn't changed. This is implied unless `to` is `Latest`, a positive `shift` or a snapshot, or "
+            "`accept` contains `RecordsSkipped`."
         ),
     )
     only_forward: bool = Field(
@@ -129,7 +130,8 @@ class Rewind(Model):
         json_schema_extra=omit_default(),
         description=(
             "If true, offsets are only moved forward, so that the group reads no record again. An offset that has "
-            "already passed the requested position isn't changed. An undo still moves the group back."
+            "already passed the requested position isn't changed. An undo still moves the group back. This is "
+            "implied if `to` is `Latest` or a positive `shift`."
         ),
     )
     on_expired: OnExpired | None = Field(
@@ -164,8 +166,8 @@ class RewoundPosition(Model):
     target: int | None = Field(
         default=None,
         description=(
-            "With `inAdvance`, the offset that an approval covers. It differs from `to` if `onlyBack` is set and the "
-            "group hasn't reached it yet, or if `onlyForward` is set and the group has passed it."
+            "With `inAdvance`, the offset that an approval covers. It differs from `to` if the Rewind's direction "
+            "prevents the move."
         ),
     )
     next_record: int | None = Field(

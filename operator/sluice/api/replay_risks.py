@@ -21,3 +21,6 @@ class Risk(StrEnum):
     SCHEMA_IDS_UNCHANGED = "SchemaIdsUnchanged"
     SHORT_RETENTION = "ShortRetention"
     KEYS_SPLIT = "KeysSplit"
+    STATE_NOT_RESET = "StateNotReset"
+    RECORDS_SKIPPED = "RecordsSkipped"
+    """Refuses nothing: a Rewind skips records only on request, and accepting this code is one such request."""

@@ -57,8 +57,7 @@ def rewind(
         bool,
         typer.Option(
             "--only-forward",
-            help="Never move offsets back, so that no record is read again. This is also set if the plan moves nothing"
-            " back.",
+            help="Never move offsets back. To skip records up to a time or an offset, you have to set this flag.",
         ),
     ] = False,
     yes: Annotated[
@@ -72,6 +71,7 @@ def rewind(
             help="How long to wait for the group's consumers to stop, as a duration (10m) or in seconds.",
         ),
     ] = 600,
+    accept: Accept = None,
     skip_expired: Annotated[
         bool,
         typer.Option(
@@ -92,6 +92,7 @@ def rewind(
     The offsets are moved as soon as the group's consumers have stopped. To restore the previous offsets, run kubectl
     sluice replay undo. Exits with code 0 if the offsets were moved.
 
+    Latest and +N only move the group forward, a snapshot moves it both ways, and any other position only moves it back.
     To skip a poison record at offset 37 in partition 2 of orders, use --topic orders:2 --to 38 --only-forward.
     """
     from sluice.cli.group_rewind import fill_in_rewind, run_rewind
@@ -109,6 +110,7 @@ def rewind(
         wait_seconds=wait,
         only_back=only_back,
         only_forward=only_forward,
+        accept=tuple(accept or ()),
         skip_expired=skip_expired,
         allow_repeats_in=tuple(allow_repeats_in or ()),
     )

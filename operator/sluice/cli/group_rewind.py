@@ -20,15 +20,13 @@ from sluice.cli.group_replay import (
 from sluice.cli.kubernetes import current_namespace, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, run_create
 from sluice.cli.replay.flag_names import add_flag_names
-from sluice.cli.replay.plan_output import list_plan_warnings
-from sluice.cli.replay.prompts import asks_about_skips, print_only_forward_note, print_warnings
+from sluice.cli.replay.plan_output import list_plan_warnings, print_plan
+from sluice.cli.replay.prompts import asks_about_skips, print_warnings
 from sluice.cli.usage_errors_and_suggestions import (
     fail,
 )
 from sluice.kube.client import Kube
 from sluice.plan.group.start_positions import group_id
-from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
-from sluice.plan.text import format_count
 from sluice.plan.warnings.stored_warnings import (
     find_warnings,
 )
@@ -59,32 +57,18 @@ def run_rewind(
     trial = try_replay(request, namespace, context)
     why = find_refusal(trial) or _find_active_members(request, trial)
     if why is not None:
+        if request.dry_run and trial.status.rewind is not None:
+            print_plan(trial)
         return print_refusal(why)
     note_missing_plan(trial)
-    adds_direction = needs_only_forward(trial)
-    if adds_direction:
-        trial = add_only_forward(trial)
-        request = replace(request, only_forward=True)
     if request.dry_run:
-        code = print_trial(trial)
-        if adds_direction:
-            print_only_forward_note()
-        return code
+        return print_trial(trial)
     if yes or not asks_about_skips(trial):  # that question includes the warnings
-        _print_move_back(trial)
         print_warnings(map(add_flag_names, list_plan_warnings(trial)))
     code = create_and_follow(request, namespace, context, yes=yes)
     if code == 0 and _list_member_warnings(trial):
         typer.echo("you can start the group's consumers again", err=True)
     return code
-
-
-def _print_move_back(trial: ReplayJob) -> None:
-    """A command that was meant to skip a record moves the group back if the group has read on in the meantime."""
-    plan = trial.status.rewind
-    if plan is not None and plan.backward:
-        distance = format_count(plan.backward, "offset")
-        typer.echo(f"this Rewind moves the group back by {distance}, so it reads those records again", err=True)
 
 
 def _list_member_warnings(trial: ReplayJob) -> list[str]:

@@ -40,7 +40,7 @@ class RewindState(StrEnum):
     PLANNED = "planned"
     """The plan is frozen, and may have been committed."""
     CANCELLED = "cancelled"
-    """A user cancelled the Rewind before anything was committed."""
+    """A user cancelled the Rewind, or Sluice refused a skip, before anything was committed."""
     COMPLETED = "completed"
     UNDOING = "undoing"
     """The plan that puts the positions back is frozen, and may have been committed."""
@@ -51,7 +51,8 @@ class RewindState(StrEnum):
 class RewindEntry:
     """One stage of a Rewind in the ledger topic, written by the ReplayJob ``uid``. No ``plan`` if cancelled early.
 
-    ``spec_hash`` is the `hash_rewind` of its spec; None in entries of earlier releases.
+    ``spec_hash`` is the `hash_rewind` of its spec; None in entries of earlier releases. ``refusal`` is set if Sluice
+    has ended the Rewind, and no user.
     """
 
     key: str
@@ -60,6 +61,7 @@ class RewindEntry:
     plan: RewindPlan | None
     at: str
     spec_hash: str | None = None
+    refusal: str | None = None
 
     @property
     def mark(self) -> str:
@@ -70,7 +72,7 @@ class RewindEntry:
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic."""
         plan = None if self.plan is None else _serialize_plan(self.plan)
-        spec = {"specHash": self.spec_hash} if self.spec_hash else {}
+        spec = {name: text for name, text in (("specHash", self.spec_hash), ("refusal", self.refusal)) if text}
         return compact_json({"state": self.state.value, "uid": self.uid, "rewind": plan, "at": self.at, **spec})
 
     @classmethod
@@ -86,6 +88,7 @@ class RewindEntry:
                 plan=plan,
                 at=value["at"],
                 spec_hash=value.get("specHash"),
+                refusal=value.get("refusal"),
             )
         except KeyError as error:
             raise ValueError(f"ledger entry {key} is missing the field {error}") from error

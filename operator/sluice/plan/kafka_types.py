@@ -218,11 +218,12 @@ class LogDir:
 
 @dataclass(frozen=True, slots=True)
 class GroupMember:
-    """A client in a group; ``host`` is its address as the coordinator saw it."""
+    """A client in a group; ``host`` is its address as the coordinator saw it, ``instance_id`` a static member's id."""
 
     member_id: str
     client_id: str
     host: str
+    instance_id: str | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

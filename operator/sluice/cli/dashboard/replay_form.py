@@ -14,8 +14,6 @@ from sluice.browse.cluster_and_topic_lookup import parse_key
 from sluice.browse.session import BrowseError
 from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
 from sluice.cli.usage_errors_and_suggestions import describe_bad_name
-from sluice.plan.replay.range_parsing import OFFSET, parse_bare_number
-from sluice.plan.times import format_rfc3339, guess_time
 
 _WAIT_SECONDS: Final = 600
 """Time to stop a group's consumers after a Rewind is started, as with ``group rewind``."""
@@ -163,7 +161,7 @@ class RewindForm(JobForm):
     end: TypedBound = Field(alias="to")
     topic: str = ""
     partition: ChosenPartition = None
-    only_back: bool = True
+    only_back: bool = False
     only_forward: bool = False
 
 
@@ -190,16 +188,13 @@ def _list_rewound_topics(form: RewindForm) -> tuple[str, ...]:
 
 
 def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
-    goal = form.end
-    if (number := parse_bare_number(goal)) is not None and (time := guess_time(number)) is not None:
-        raise BrowseError(f"{goal} may be an offset or a time: write {OFFSET}{goal}, or {format_rfc3339(time)}")
     return ReplayFlags(
         name=form.name,
         cluster=form.cluster.removeprefix(f"{form.namespace}/"),
         source=None,
         target=None,
         start=None,
-        end=goal or None,
+        end=form.end or None,
         accept=form.accept,
         rewind=form.group,
         topics=_list_rewound_topics(form),

@@ -15,6 +15,7 @@ from sluice.api.objects import InvalidSpecError, ReplayJob, find_condition, pars
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase
 from sluice.api.replay_progress import ProblemRecords
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_spec import Mode
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard.object_routes import list_where_allowed
@@ -29,16 +30,17 @@ from sluice.cli.redrive_trial import try_redrive
 from sluice.cli.replay.control import KIND, explain_needless_act, explain_refused_approval
 from sluice.cli.replay.expression_error_output import explain_listing
 from sluice.cli.replay.plan_output import describe_after_phase, describe_ready, list_refusing_warnings
-from sluice.cli.replay.watch import describe_final_counts, describe_progress, is_replay_over
+from sluice.cli.replay.watch import describe_final_counts, describe_progress, is_replay_over, name_phase
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.approval.approvers import read_approvals
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_example
 from sluice.plan.replay.position.expression_problems import describe_cause
-from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
 from sluice.plan.replay.suspend_resume_cancel import ControlAct
 from sluice.plan.text import format_count
+from sluice.plan.warnings.stored_warnings import find_warnings
+from sluice.plan.warnings.warning_codes import WarningCode
 
 AnyJobForm = CopyForm | RewindForm | RedriveForm
 _PLAN_SECONDS: Final = 45
@@ -145,15 +147,14 @@ class ReplayRoutes:
                 verdict = judge_redrive(job.status.plan, redrive.topic)
         else:
             job = await run_dry(build_manifest(form))
-            if isinstance(form, RewindForm) and needs_only_forward(job):
-                job = add_only_forward(job)
-                manifest = format_output(build_manifest(form.model_copy(update={"only_forward": True})), "yaml")
-                verdict = {"amended": {"onlyForward": True, "manifest": manifest}}
-        if job.status.phase is ReplayPhase.REFUSED and job.status.plan is not None:
+        if job.status.phase is ReplayPhase.REFUSED and job.status.plan_hash is not None:
             risks = dict.fromkeys(warning.code.value for warning in list_refusing_warnings(job))
             verdict = {"refusal": reword_for_page(describe_after_phase(job)), "risks": list(risks)}
         elif job.status.phase is not ReplayPhase.PLANNED:
             raise BrowseError(". ".join([describe_ready(job), *notes]))
+        stays_behind = job.status.rewind is not None and find_warnings(job.status.rewind, WarningCode.NOT_REACHED)
+        if stays_behind and not job.spec.rewind.only_back:  # the page offers a box for each of these risks
+            verdict["risks"] = [*verdict.get("risks", ()), Risk.RECORDS_SKIPPED.value]
         planned = view_plan(job) | verdict
         warnings = [warning | {"text": reword_for_page(warning["text"])} for warning in planned["warnings"]]
         return answer_with(planned | {"warnings": warnings, "notes": notes})
@@ -249,7 +250,7 @@ def _summarise(job: ReplayJob) -> dict[str, Any]:
         "name": job.name,
         "mode": job.spec.mode + (" (dry run)" if job.spec.dry_run else ""),
         "what": describe_replay(job).subject,
-        "phase": job.status.phase or ReplayPhase.PENDING,
+        "phase": name_phase(job),
         "message": ready.message if ready else describe_ready(job),
         "percent": progress and progress.percent,
         "records": _count_records(job),

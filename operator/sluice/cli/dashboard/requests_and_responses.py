@@ -38,6 +38,7 @@ CONTROLS: Final = {
     "spec.source.range.from.time": "From",
     "spec.source.range.to.time": "To",
     "spec.rewind.onlyBack": '"Only move back"',
+    "spec.rewind.onlyForward": '"Only move forward"',
     "--only-back": '"Only move back"',
     "--only-forward": '"Only move forward"',
     "spec.rewind.topics": '"Topics"',

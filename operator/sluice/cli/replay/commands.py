@@ -260,8 +260,8 @@ def create(
         bool,
         typer.Option(
             "--only-forward",
-            help="With --rewind, never move an offset back, so that the group reads no record again. This is also set "
-            "if the plan moves nothing back.",
+            help="With --rewind, never move an offset back, so that the group reads no record again. To skip "
+            "records up to a time or an offset, you have to set this flag.",
         ),
     ] = False,
     yes: Annotated[

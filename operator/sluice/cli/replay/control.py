@@ -18,7 +18,7 @@ from sluice.cli.replay.plan_output import describe_ready, format_plan
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.replay.description.request import name_cluster
-from sluice.plan.replay.suspend_resume_cancel import ControlAct
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, is_undo_pending
 
 KIND: Final = "ReplayJob"
 _EFFECTS: Final = {
@@ -84,6 +84,8 @@ async def _request_act(kube: Kube, act: ControlAct, text: str, name: str, namesp
     await annotate_resource(kube, job, {act.annotation: text})
     effects = _EFFECTS_ON_DISMISSAL if job.spec.mode is Mode.DISMISS else _EFFECTS
     effect = effects[act].format(name=f"{name} -n {namespace}")
+    if act is ControlAct.CANCEL and job.spec.mode is Mode.REWIND:
+        effect = "the group will keep its present offsets"
     typer.echo(f"{name}: {act.value} requested; {effect}")
     return 0
 
@@ -98,6 +100,8 @@ def explain_needless_act(act: ControlAct, job: ReplayJob) -> str | None:
             f"{job.name} is paused by an annotation. To continue, remove it: kubectl annotate replayjob.sluice.dev "
             f"{job.name} --namespace {job.namespace} {PAUSED_ANNOTATION}-"
         )
+    if act is not ControlAct.UNDO and is_undo_pending(job) and not job.deleting:
+        return None if act is ControlAct.CANCEL else f"the undo of {job.name} is waiting, and can only be cancelled"
     if act is not ControlAct.UNDO or job.deleting:
         return _explain_ended(job, act.value)
     if job.spec.mode is Mode.DISMISS:

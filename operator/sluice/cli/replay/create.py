@@ -22,12 +22,8 @@ from sluice.cli.printing import format_output, print_note
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import describe_after_phase, list_plan_warnings, print_plan
 from sluice.cli.replay.prompts import (
-    ask_offset_or_time,
-    has_offset,
     has_verdict,
     may_create,
-    may_skip_records,
-    print_only_forward_note,
     print_other_targets,
     print_warnings,
     read_first_verdict,
@@ -48,12 +44,9 @@ from sluice.plan.replay.range_parsing import (
     WAITING,
     describe_bound_time,
     names_snapshot,
-    parse_bare_number,
     parse_copy_bound,
     parse_rewind_goal,
 )
-from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
-from sluice.plan.times import format_rfc3339, guess_time
 
 _WILL_NOT_RUN: Final = {
     ReplayPhase.REFUSED: "it was refused",
@@ -127,8 +120,7 @@ def run_create(
 ) -> int:
     """Create a ReplayJob, or print its manifest in the format ``output``; return the exit code.
 
-    The code is 1 if the replay isn't created, or is known to be refused. It is 2 if a filter is empty, or if a
-    Rewind's number may be an offset or a time, and there is no terminal to ask on.
+    The code is 1 if the replay isn't created, or is known to be refused. It is 2 if a filter is empty.
 
     ``yes`` skips the prompts about skipped records and repeated dead letters. ``has_warned`` means that the caller
     prints the plan's warnings, so this function doesn't.
@@ -152,9 +144,6 @@ def run_create(
 
 def _print_manifest(request: ReplayFlags, output: str, namespace: str | None) -> int:
     """Print the ReplayJob's manifest in the format ``output``, and return the exit code."""
-    # Only the manifest is printed, so no dry run can show whether a number is an offset, and the user has to decide.
-    if (doubt := _find_ambiguous_goal(request)) is not None:
-        request = replace(request, end=ask_offset_or_time(*doubt))
     body = _validated_body(request)
     if namespace:
         body["metadata"]["namespace"] = namespace
@@ -181,22 +170,14 @@ async def _create(
 ) -> int:
     """Create the ReplayJob ``body``, unless the user declines after seeing a dry run; return the exit code.
 
-    The spec in ``body`` is replaced once an ambiguous goal is clarified. ``yes`` skips the prompts.
-    ``has_warned`` means that the caller prints the plan's warnings, and then the operator's verdict isn't awaited.
+    ``yes`` skips the prompts. ``has_warned`` means that the caller prints the plan's warnings, and then the
+    operator's verdict isn't awaited.
     """
     async with open_kubernetes(context) as kube:
-        if (doubt := _find_ambiguous_goal(request)) is not None and not await has_offset(kube, body, doubt[0]):
-            request = replace(request, end=ask_offset_or_time(*doubt))
-            body["spec"] = _validated_body(request)["spec"]
         _print_bound_times(request, body)
         asks = not (yes or request.dry_run)
-        # Even with --yes, the plan of a Rewind decides its direction. A caller that warns has its own dry run.
-        needs_direction = may_skip_records(body["spec"]) and not (request.only_forward or request.dry_run or has_warned)
-        trial = await try_before_creating(kube, body, has_warned=has_warned) if asks or needs_direction else None
-        if trial is not None and needs_only_forward(trial):
-            trial = add_only_forward(trial)
-            body["spec"]["rewind"]["onlyForward"] = True
-        if asks and trial is not None and not may_create(trial, body, has_warned=has_warned):
+        trial = await try_before_creating(kube, body, has_warned=has_warned) if asks else None
+        if trial is not None and not may_create(trial, body, has_warned=has_warned):
             return 1
         await create_or_replace(kube, body)
         job = None if has_warned else await read_first_verdict(kube, body)
@@ -246,8 +227,6 @@ def _report_dry_run(name: str, there: str, job: ReplayJob | None) -> None:
     if job is not None and is_finished_dry_run(job):
         print_plan(job)
         typer.echo(f"{name}: created as a dry run. To run the replay, repeat this command without --dry-run")
-        if needs_only_forward(job):
-            print_only_forward_note()
         return
     advice = f"To see its plan later, run kubectl sluice replay plan {there}"
     if job is not None and warn_if_missing(job):
@@ -262,17 +241,6 @@ def _validated_body(request: ReplayFlags) -> dict[str, Any]:
         return replay_manifest(request)
     except ValueError as error:
         fail(str(error))
-
-
-def _find_ambiguous_goal(request: ReplayFlags) -> tuple[int, str] | None:
-    """Number and time of a Rewind's goal, if it is a bare number that could be a time.
-
-    In other modes, the operator refuses such a number unless a partition has reached it.
-    """
-    offset = parse_bare_number(request.end) if request.rewind is not None else None
-    if offset is None or (time := guess_time(offset)) is None:
-        return None
-    return offset, format_rfc3339(time)
 
 
 def _print_bound_times(request: ReplayFlags, body: Mapping[str, Any]) -> None:
@@ -367,8 +335,6 @@ def _check_flags_of_mode(request: ReplayFlags) -> None:
     is_copy = request.rewind is None and request.redrive is None
     if not is_copy and (request.schema or request.migrations):
         raise ValueError("--schema and --migration work only for a copy: leave them out")
-    if request.rewind is not None and request.accept:
-        raise ValueError("--accept works only for a copy or a Redrive: leave it out")
     if not is_copy and request.by_key:
         raise ValueError("--by-key works only for a copy: leave it out")
     if request.redrive is None and request.skip_unroutable:

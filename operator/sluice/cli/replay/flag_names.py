@@ -20,6 +20,7 @@ FLAG_OF_SETTING: Final = {
     "spec.redrive.format": "--redrive",
     "spec.rewind.onExpired": "--skip-expired",
     "spec.rewind.onlyBack": "--only-back",
+    "spec.rewind.onlyForward": "--only-forward",
     "spec.rewind.to.time": "--to",
     "spec.rewind.topics": "--topic",
     "spec.rewind.waitForInactiveSeconds": "--wait",

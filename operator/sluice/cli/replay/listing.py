@@ -5,7 +5,8 @@ from typing import Any, Final
 from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.body import Body, status_of
 from sluice.api.objects import InvalidSpecError, clusters_of, key_of, parse_spec, ready_condition
-from sluice.api.replay_phase import ReplayPhase
+from sluice.api.reasons import Reason
+from sluice.api.replay_phase import ENDED, UNDO_WAITING, ReplayPhase
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
 from sluice.cli.printing import format_output, format_table, print_note
@@ -94,7 +95,7 @@ def _list_cells(row: dict[str, Any], dismissed: int | None, *, with_namespace: b
     name = f"{row['namespace']}/{row['name']}" if with_namespace else row["name"]
     mode = f"{row['mode']} (dry run)" if row["dryRun"] else row["mode"]
     source = f"group {row['group']}" if row["group"] else _join_topics(row["sources"])
-    phase = row["phase"]
+    phase = UNDO_WAITING if row["phase"] in ENDED and row["reason"] == Reason.GROUP_ACTIVE else row["phase"]
     if row["percent"] not in (None, 100):
         phase += f" ({row['percent']}%)"
     records = "-" if row["records"] is None else f"{row['records']:,}"

@@ -145,9 +145,10 @@ def read_plan_warnings(job: ReplayJob) -> list[ReplayWarning]:
 
 def list_refusing_warnings(job: ReplayJob) -> list[ReplayWarning]:
     """The risks for which a dry run was refused; empty for any other ReplayJob."""
-    if not job.spec.dry_run or job.status.phase is not ReplayPhase.REFUSED or job.status.plan is None:
+    plan = job.status.rewind or job.status.plan
+    if not job.spec.dry_run or job.status.phase is not ReplayPhase.REFUSED or plan is None:
         return []
-    return list_unaccepted(job.spec, read_warnings(job.status.plan))
+    return list_unaccepted(job.spec, read_warnings(plan))
 
 
 def describe_ready(job: ReplayJob) -> str:

@@ -1,4 +1,4 @@
-"""Prompts before a Rewind or a Redrive: is a number an offset or a time, and may records be skipped or sent twice?
+"""Prompts before a Rewind or a Redrive: may records be skipped or sent twice?
 
 Offsets are in Kafka, which this command may not reach. The operator reaches it: a dry run, created and deleted here,
 shows what a replay would do.
@@ -16,19 +16,18 @@ from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob, find_condition, has_true_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED
-from sluice.api.replay_rewind import Rewind
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import describe_ready, format_plan, list_plan_warnings
-from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
+from sluice.cli.usage_errors_and_suggestions import is_interactive
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
-from sluice.plan.replay.range_parsing import OFFSET, WAITING
+from sluice.plan.replay.range_parsing import WAITING
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from sluice.plan.replay.rewind.direction import may_move_forward
+from sluice.plan.replay.rewind.direction import apply_direction
 from sluice.plan.warnings.warning_codes import list_texts
 
 KIND: Final = "ReplayJob"
@@ -90,26 +89,6 @@ def _has_plan_or_obstacle(job: ReplayJob) -> bool:
         return True
     ready = find_condition(job, ConditionType.READY)
     return ready is not None and ready.reason == Reason.WAITING_FOR_REPLAY
-
-
-async def has_offset(kube: Kube, body: Mapping[str, Any], offset: int) -> bool:
-    """Whether a partition of the Rewind has reached this offset, by a dry run; False also if that isn't known."""
-    rewind = {**body["spec"]["rewind"], "to": {"offset": offset}, "onlyBack": False, "onlyForward": False}
-    plan = (await plan_dry_run(kube, {**body, "spec": {**body["spec"], "rewind": rewind}})).status.rewind
-    return plan is not None and any(position.to >= offset for position in plan.positions)
-
-
-def ask_offset_or_time(number: int, meant: str) -> str:
-    """Ask the user whether ``--to`` is an offset or the time ``meant``; return the answer as an unambiguous bound.
-
-    Raises:
-        typer.Exit: there is nobody to ask.
-    """
-    offset = f"{OFFSET}{number}"
-    typer.echo(f"--to {number} doesn't match a known offset, and may be the time {meant}", err=True)
-    if not is_interactive():
-        fail(f"use --to {meant} if you mean the time, or --to {offset} if you mean the offset", 2)
-    return meant if typer.confirm(f"Did you mean the time {meant}?", default=None, err=True) else offset
 
 
 async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -> ReplayJob | None:
@@ -188,15 +167,14 @@ def asks_about_skips(trial: ReplayJob) -> bool:
 
 def may_skip_records(spec: Mapping[str, Any]) -> bool:
     """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
-    rewind = spec.get("rewind")
-    return rewind is not None and may_move_forward(Rewind.model_validate(rewind))
+    return "rewind" in spec and not apply_direction(ReplayJobSpec.model_validate(spec)).only_back
 
 
 def _is_skipping(job: ReplayJob) -> bool:
     """Whether a Rewind's dry run skips records, or can't tell."""
-    if (rewind := job.status.rewind) is None:
-        return job.status.phase not in ENDED  # if it is refused, so will be the Rewind itself: its condition says why
-    return bool(rewind.forward if rewind.skipped is None else rewind.skipped)
+    if job.status.phase in ENDED:  # the Rewind itself will be refused too, and its condition says why
+        return False
+    return job.status.rewind is None or bool(describe_skips(job.status.rewind))
 
 
 def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:
@@ -214,20 +192,8 @@ def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     if is_interactive():
         return typer.confirm(f"Skip {skips}?" if skips else "Create the Rewind anyway?", err=True)
     cause = f"would skip {skips}" if skips else "may skip records"
-    advice = "To accept that, add --yes; to move offsets only backward, add --only-back"
-    if job.spec.rewind.only_forward:  # the next command has a new plan, which may move the group back
-        advice = "To accept that, add --yes, and use --only-forward in case the group reads on"
-    typer.echo(f"{name}: not created, because the group {cause}. {advice}", err=True)
+    typer.echo(f"{name}: not created, because the group {cause}. To confirm that, add --yes", err=True)
     return False
-
-
-def print_only_forward_note() -> None:
-    """Print how to keep the direction of a dry run that moves nothing back. The next command makes a new plan."""
-    typer.echo(
-        "add --only-forward when you run this Rewind. Otherwise, it moves the group back if the group has passed the "
-        "target by then",
-        err=True,
-    )
 
 
 def print_warnings(warnings: Iterable[str]) -> None:

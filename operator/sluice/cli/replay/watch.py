@@ -9,7 +9,8 @@ import typer
 from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob, find_condition
 from sluice.api.reasons import Reason
-from sluice.api.replay import ENDED, ReplayPhase, Wanted
+from sluice.api.replay import ENDED, ReplayPhase
+from sluice.api.replay_phase import UNDO_WAITING
 from sluice.api.replay_spec import Mode
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import print_lines
@@ -22,7 +23,7 @@ from sluice.cli.usage_errors_and_suggestions import list_place_flags
 from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
-from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, is_undo_pending
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 
@@ -55,10 +56,12 @@ def is_finished_dry_run(job: ReplayJob) -> bool:
 
 def is_replay_over(job: ReplayJob) -> bool:
     """Whether the replay has reached its final phase. A completed Rewind hasn't while its undo is pending."""
-    if job.status.phase in _COMPLETED and job.spec.mode is Mode.REWIND:
-        control = apply_control_tokens(job.annotations, job.status.control, (ControlAct.UNDO,))
-        return wanted_state(control) is not Wanted.UNDO
-    return job.status.phase in ENDED or is_finished_dry_run(job)
+    return (job.status.phase in ENDED and not is_undo_pending(job)) or is_finished_dry_run(job)
+
+
+def name_phase(job: ReplayJob) -> str:
+    """The replay's phase for people, who mustn't take a Rewind for finished while its undo waits."""
+    return UNDO_WAITING if is_undo_pending(job) else (job.status.phase or ReplayPhase.PENDING).value
 
 
 def describe_ending(job: ReplayJob) -> str:
@@ -110,7 +113,7 @@ class ReplayProgressView:
     def show(self, job: ReplayJob) -> None:
         """Print a line if the replay's state has changed, and update the bar."""
         progress = job.status.progress
-        phase = job.status.phase.value if job.status.phase else "Pending"
+        phase = name_phase(job)
         if (state := self._read_state(job)) != self._last_state:
             self._last_state = state
             self._bar.clear()

@@ -111,7 +111,9 @@ class ReplayAudit:
             "requestedBy": job.annotations.get(REQUESTED_BY, ""),
             "clusterRef": job.spec.cluster_ref.manifest(),
             "rewind": job.spec.rewind.manifest(),
-            **job.spec.model_dump(mode="json", by_alias=True, exclude_defaults=True, include={"allow_repeats_in"}),
+            **job.spec.model_dump(
+                mode="json", by_alias=True, exclude_defaults=True, include={"allow_repeats_in", "accept"}
+            ),
             "topicIds": dict(plan.topic_ids),
             "positions": [[m.place.topic, m.place.partition, m.before, m.after] for m in plan.moved],
         }

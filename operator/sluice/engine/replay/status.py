@@ -95,7 +95,7 @@ def _build_conditions(job: ReplayJob, report: ReplayReport, now: datetime) -> li
             return conditions.ready_conditions(job, now, message, reason=reason, own=own(ConditionType.COMPLETE))
         case ReplayStanding.TO_BE_UNDONE:
             complete = make_condition(
-                ConditionType.COMPLETE, True, Reason.COMPLETED, "the Rewind completed, and is about to be undone"
+                ConditionType.COMPLETE, True, Reason.COMPLETED, "the Rewind completed, and its undo is waiting"
             )
             return conditions.reconciling_conditions(job, now, reason, message, own=[complete])
         case ReplayStanding.FAILED:

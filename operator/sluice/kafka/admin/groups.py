@@ -143,7 +143,7 @@ class GroupAdmin(TopicAdmin):
         if group.protocol_type == STREAMS and not group.empty:
             membership = (await self.each_membership([name], STREAMS)).all().get(name)
             members = membership.members if membership else ()
-            return tuple(GroupMember(member.member_id, member.client_id, member.host) for member in members)
+            return tuple(GroupMember(m.member_id, m.client_id, m.host, m.instance_id) for m in members)
         if group.empty or (not group.members and group.protocol_type != CONSUMER):
             return ()
         # Only a classic group's description has a number of members. Any other group here uses the consumer protocol.
@@ -157,9 +157,12 @@ class GroupAdmin(TopicAdmin):
             (description,) = (await self.read(request, "groups", node=coordinator)).groups
             if description.error_code and code_name(description.error_code) != "GROUP_ID_NOT_FOUND":  # it has just gone
                 check_error_code(description.error_code, f"group {name}")
-            return ResultsByKey(
-                {name: tuple(GroupMember(m.member_id, m.client_id, m.client_host) for m in description.members)}
+            field = "group_instance_id" if group.members else "instance_id"
+            members = (
+                GroupMember(m.member_id, m.client_id, m.client_host, getattr(m, field, None) or None)
+                for m in description.members
             )
+            return ResultsByKey({name: tuple(members)})
 
         return (await self._at_coordinators([name], describe)).all()[name]
 

@@ -19,8 +19,10 @@ from pydantic import TypeAdapter, ValidationError
 
 from sluice.api.base import GROUP, Model
 from sluice.api.body import annotations_of, spec_of, status_of
-from sluice.api.replay import ReplayControl, Wanted
+from sluice.api.objects import ReplayJob
+from sluice.api.replay import ReplayControl, ReplayPhase, Wanted
 from sluice.api.replay_pace import Pace
+from sluice.api.replay_spec import Mode
 from sluice.plan.times import parse_zoned_time
 
 REMEMBERED: Final = 32
@@ -69,6 +71,28 @@ def apply_control_tokens(
     annotated = {token_digest(act, value) for act, value in present.items()}
     known = [*handled, *(token_digest(act, value) for act, value in new.items())]
     return ReplayControl(wanted=_choose_wanted(new, wanted_state(before)), handled=_remember(known, annotated))
+
+
+def apply_undo_token(annotations: Mapping[str, str], before: ReplayControl | None) -> ReplayControl | None:
+    """The desired state of a completed Rewind after a new request to undo it; ``before`` if there is none.
+
+    A request to cancel that is certainly earlier came too late for the Rewind, and doesn't apply to its undo.
+    """
+    control = apply_control_tokens(annotations, before, (ControlAct.UNDO,))
+    undo, cancel = (annotations.get(act.annotation, "") for act in (ControlAct.UNDO, ControlAct.CANCEL))
+    if control is before or not _is_later(undo, cancel):
+        return control
+    control = apply_control_tokens(annotations, control, (ControlAct.CANCEL,))
+    return control and control.model_copy(update={"wanted": Wanted.UNDO})
+
+
+def is_undo_pending(job: ReplayJob) -> bool:
+    """Whether the ReplayJob is a completed Rewind that is to be undone."""
+    is_done = job.spec.mode is Mode.REWIND and job.status.phase in (
+        ReplayPhase.COMPLETED,
+        ReplayPhase.ALREADY_COMPLETED,
+    )
+    return is_done and wanted_state(apply_undo_token(job.annotations, job.status.control)) is Wanted.UNDO
 
 
 def wanted_state(control: ReplayControl | None, *, paused: bool = False) -> Wanted:

@@ -143,6 +143,7 @@ class WarningCode(StrEnum):
     MOVED_TO_NEAREST = "MovedToNearest", Weight.NOTE
     END_IS_STABLE_OFFSET = "EndIsStableOffset", Weight.NOTE
     OFFSETS_NOT_MOVED = "OffsetsNotMoved", Weight.NOTE
+    NOT_REACHED = "NotReached", Weight.NOTE
     ALREADY_PAST = "AlreadyPast", Weight.NOTE
 
     # The workers' access, and estimates.

@@ -8,7 +8,7 @@ import { card, checkbox, count, facts, field, iso, note, select } from "./widget
 
 const INVITATION = "Choose the time from which the group should read again: click it on the timeline, or type it.";
 const rewindForm = (group) => remember("rewind", {
-  name: suggestName(`${group.slice(0, 33)}-rewind`), to: "", topic: "", partition: "", onlyBack: true,
+  name: suggestName(`${group.slice(0, 33)}-rewind`), to: "", topic: "", partition: "", onlyBack: false,
   onlyForward: false,
 });
 const skipState = () => remember("skip", { wantsPlan: false, awaitsPlan: false });
@@ -63,16 +63,7 @@ function placeChoosers(form, topics, scope) {
   ];
 }
 
-/** Whether the group has read past an offset to which the plan moves it ahead. A start may then move it back. */
-function hasPassedTarget({ positions }, lagReport) {
-  const isAhead = (offset, other) => offset != null && other != null && BigInt(offset) > BigInt(other);
-  return positions.some(({ topic, partition, from, to }) => {
-    const present = lagReport?.partitions.find((part) => part.topic === topic && part.partition === partition);
-    return isAhead(to, from) && isAhead(present?.committed, to);
-  });
-}
-
-export function rewindCard(scope, group, { object, topics, cluster, lagReport }) {
+export function rewindCard(scope, group, { object, topics, cluster }) {
   // A group that has a ConsumerGroup can be moved only from that object's namespace.
   const namespace = object?.namespace ?? scope.namespace;
   const form = rewindForm(group);
@@ -81,17 +72,9 @@ export function rewindCard(scope, group, { object, topics, cluster, lagReport })
   const steps = rewindPlanner({ cluster, namespace, group, ...form, topic });
   const planned = steps.plan.data?.rewind;
   const skips = steps.plan.data?.skips;
-  const hasFixedTarget = /^\s*(offset:|\d+:)?\d+\s*$/.test(form.to);
-  const hasPassed = planned && hasFixedTarget && hasPassedTarget(planned, lagReport);
-  const isOnlyForward = form.onlyForward || steps.plan.data?.amended?.onlyForward;
-  const isOutdated = hasPassed && !isOnlyForward;
-  const caveat = planned && [
-    isOutdated && note("warn", "The group has read past this offset since the plan was made, so the Rewind would ",
-      "now move it back. If you want that, press Plan again."),
-    hasPassed && isOnlyForward && note("plain", "The group has read past this offset since the plan was made. ",
-      "The Rewind only moves forward, so it leaves the group where it has passed the offset."),
+  const caveat = planned && !steps.plan.data.refusal && [
     planned.moved === 0 && note("warn", "With the group's current offsets, this Rewind would change nothing.",
-      form.onlyBack && ' To skip records, clear "Only move back", and press Plan again.',
+      form.onlyBack && ' To skip records, select "Only move forward", and press Plan again.',
       form.onlyForward && ' To read records again, clear "Only move forward", and press Plan again.'),
     steps.plan.data.rewindsAllTopics && topics.length > 1 && note("warn",
       `This Rewind applies to all of the group's ${count(topics.length)} topics, not only to the one in the timeline.`,
@@ -111,7 +94,7 @@ export function rewindCard(scope, group, { object, topics, cluster, lagReport })
       h("button", { class: !planned && "primary" }, "Plan")),
     namespace !== scope.namespace &&
       note("plain", `The ReplayJob is created in namespace ${namespace}, which has the group's ConsumerGroup.`),
-    plannerOutcome(steps, "Start Rewind", { figures, caveat, off: isOutdated || (skips && !steps.agreed) })));
+    plannerOutcome(steps, "Start Rewind", { figures, caveat, off: skips && !steps.agreed })));
 }
 
 const figures = (planned) => [

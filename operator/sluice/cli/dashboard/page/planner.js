@@ -16,7 +16,6 @@ export function suggestName(stem) {
  * The state of planning `request`, which the server takes at `path`. After any change the plan has to be made again.
  * A submitted form is planned when it is drawn next, so with all that was typed, and not before it is `ready`.
  * `submit` plans it without a press of its button. Forms of one view with the same path differ in their `owner`.
- * A plan can have `amended` fields, which replace those of the request and its manifest.
  * `accept` lists the risks that the person has accepted for exactly this request.
  */
 export function planner(path, request, { ready = true, submit = false, owner = "" } = {}) {
@@ -39,8 +38,8 @@ export function planner(path, request, { ready = true, submit = false, owner = "
     state.submitted = true;
   };
   state.begin = async () => {
-    const { start, manifest, plan } = state;
-    await send(start, `${path}start`, { ...form, ...manifest.data, ...plan.data?.amended });
+    const { start, manifest } = state;
+    await send(start, `${path}start`, { ...form, ...manifest.data });
     if (start.data) location.hash = replayAddress(start.data);
   };
   return state;
@@ -62,7 +61,7 @@ export function plannerOutcome(steps, label, { figures, caveat, off }) {
   const { submitted, manifest, plan, start, begin } = steps;
   const refusal = plan.data?.refusal && { message: `Refused: ${plan.data.refusal}` };
   const isPlanning = submitted || manifest.busy || plan.busy;
-  const shownManifest = label && (plan.data?.amended ?? manifest.data)?.manifest;
+  const shownManifest = label && manifest.data?.manifest;
   const errors = [manifest, plan, start].map(({ error }) => error);
   if (!isPlanning && !manifest.data && !errors.some(Boolean)) return null;
   return h(".outcome",

@@ -8,7 +8,7 @@ import { ago, button, card, clock, copyButton, count, crumbs, empty, facts, fail
   loaded, meter, note, notes, pill, sentence, table, visible, visibleLines } from "./widgets.js";
 
 const TONES = { Completed: "good", AlreadyCompleted: "good", Running: "info", AwaitingApproval: "warn",
-  Suspended: "warn", Failed: "bad", Refused: "bad", Rejected: "bad" };
+  Suspended: "warn", UndoWaiting: "warn", Failed: "bad", Refused: "bad", Rejected: "bad" };
 const toneOf = (replay) => TONES[replay.phase] ?? "plain";
 const phaseOf = (replay) => pill(toneOf(replay), replay.phase);
 export const awaitsApproval = (replay) => replay.phase === "AwaitingApproval";
@@ -107,14 +107,17 @@ function controls(replay, act) {
   const state = remember("controls", {}), suspended = replay.phase === "Suspended";
   if (replay.over && !replay.undoable) return null;
   const copiesRecords = /^(Copy|Redrive)/.test(replay.mode);
+  const undoes = replay.phase === "UndoWaiting";
   const [verb, label, question] = replay.over
     ? ["undo", "Undo…", "Move the group back to where it was? Its consumers have to stop."]
-    : ["cancel", "Cancel…", `Cancel permanently?${copiesRecords ? " Copied records stay." : ""}`];
+    : ["cancel", "Cancel…",
+      undoes ? "Cancel the undo?" : `Cancel permanently?${copiesRecords ? " Copied records stay." : ""}`];
   const isAsking = state.asking === verb;
   // The button that asks becomes "No", so the focus stays on it, and a double click confirms nothing.
   return h(".row.end", isAsking && question,
     isAsking && button(`Yes, ${verb} it`, () => ((state.asking = null), act(verb))),
-    !isAsking && !replay.over && button(suspended ? "Resume" : "Suspend", () => act(suspended ? "resume" : "suspend")),
+    !isAsking && !replay.over && !undoes &&
+      button(suspended ? "Resume" : "Suspend", () => act(suspended ? "resume" : "suspend")),
     button(isAsking ? "No" : label, () => (state.asking = isAsking ? null : verb)));
 }
 

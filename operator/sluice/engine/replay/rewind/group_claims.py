@@ -1,10 +1,11 @@
-"""Looks up the ConsumerGroup that claims the group of a Rewind."""
+"""Looks up the ConsumerGroup and the other Rewinds that claim the group of a Rewind."""
 
+from contextlib import suppress
 from difflib import get_close_matches
 from typing import Final
 
 from sluice.api.body import Body
-from sluice.api.objects import ReplayJob, cluster_key, key_of
+from sluice.api.objects import InvalidSpecError, ReplayJob, cluster_key, key_of, parse
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.ownership import find_owners
 
@@ -40,6 +41,16 @@ def list_declared_topics(context: Context, job: ReplayJob) -> set[str]:
     bodies = context.index.claiming(cluster.key, _CLAIMS, [job.spec.rewind.group])
     own = [body for body in bodies if body["metadata"]["namespace"] == job.namespace]
     return {name for body in own for name in body["spec"].get("topics") or ()}
+
+
+def list_other_rewinds(context: Context, job: ReplayJob) -> list[ReplayJob]:
+    """The other Rewinds of a Rewind's group."""
+    others: list[ReplayJob] = []
+    for body in context.index.of_cluster(cluster_key(job.spec.cluster_ref, job.namespace), "ReplayJob"):
+        if (body["spec"].get("rewind") or {}).get("group") == job.spec.rewind.group and key_of(body) != job.key:
+            with suppress(InvalidSpecError):  # such a Rewind doesn't run
+                others.append(parse(body))
+    return others
 
 
 def describe_mistaken_name(context: Context, job: ReplayJob) -> str:

@@ -23,7 +23,12 @@ from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.identity import ledger_key_of, twin_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.rewind.earlier_runs import explain_previous_goal, explain_restored_rewind, read_own_entries
-from sluice.engine.replay.rewind.group_claims import describe_mistaken_name, explain_foreign_group, list_declared_topics
+from sluice.engine.replay.rewind.group_claims import (
+    describe_mistaken_name,
+    explain_foreign_group,
+    list_declared_topics,
+    list_other_rewinds,
+)
 from sluice.engine.replay.rewind.observation import observe_for_undo, observe_rewind
 from sluice.engine.replay.rewind.state_stores import has_changelogs
 from sluice.engine.replay.rewind.waiting import MemberWaits
@@ -47,9 +52,11 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_confirmation
+from sluice.plan.replay.planning.refusal import explain_refusal
 from sluice.plan.replay.rewind import advance_approval, new_group_offsets
 from sluice.plan.replay.rewind.active_clients import ActiveClients, find_members
 from sluice.plan.replay.rewind.descriptions import find_only_skip
+from sluice.plan.replay.rewind.direction import apply_direction, is_open_ended_skip
 from sluice.plan.replay.rewind.new_group_offsets import (
     RewindInput,
     RewindPlan,
@@ -57,6 +64,7 @@ from sluice.plan.replay.rewind.new_group_offsets import (
     rewind_partitions,
 )
 from sluice.plan.replay.rewind.plan_status import describe_rewind, rewind_status
+from sluice.plan.replay.rewind.refusal import explain_prevented_move, explain_second_rewind
 from sluice.plan.replay.rewind.rewind_warnings import warn_of_active_group
 from sluice.plan.replay.rewind.status_messages import (
     BUSY_SECONDS,
@@ -65,14 +73,17 @@ from sluice.plan.replay.rewind.status_messages import (
     refuse_busy_group,
     report_rewind_cancelled,
     report_rewind_impossible,
+    report_rewind_plan_refused,
     report_rewind_planned,
     report_rewind_refused,
     report_rewound,
+    report_skip_refused,
+    report_undo_cancelled,
     report_undone,
     rewind_start_time,
 )
 from sluice.plan.replay.status_messages import ReplayReport, report_failed, report_suspended
-from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.replay.suspend_resume_cancel import apply_control_tokens, apply_undo_token, wanted_state
 from sluice.plan.times import format_time
 from sluice.plan.warnings.warning_codes import ReplayWarning
 
@@ -113,8 +124,9 @@ _Planner = Callable[[Rewind, str, RewindInput, datetime], RewindPlanResult]
 def report_rewind_requests(job: ReplayJob, now: datetime) -> ReplayReport | None:
     """Report new requests in annotations, or None. Only a completed Rewind takes an undo, whose wait begins now."""
     if job.status.phase in UNDOABLE and not _is_shown(job):
-        report = report_requests(job, (ControlAct.UNDO,))
-        return report and replace(report, fields={**report.fields, "start_time": now.replace(microsecond=0)})
+        control = apply_undo_token(job.annotations, job.status.control)
+        fields = {"control": control, "start_time": now.replace(microsecond=0)}
+        return None if control is job.status.control else ReplayReport(fields=fields)
     return None if job.status.phase in ENDED or job.spec.dry_run else report_requests(job)
 
 
@@ -274,14 +286,14 @@ class RewindSteps:
         if job.status.rewind is None:
             await require_support(admin, Capability.REWINDS)
         await self._audit.record_requests(job)
+        ledger = RewindLedger(Ledger(admin, self._context.fence))
         why = explain_foreign_group(self._context, job)
         if why is not None:
-            return report_rewind_refused(job, why)
+            return await self._record_refused_skip(job, ledger, report_rewind_refused(job, why))
         waits = await self._keep_waiting(job, admin)
         if waits is not None:
             return waits
 
-        ledger = RewindLedger(Ledger(admin, self._context.fence))
         group = job.spec.rewind.group
         group_state = await read_marked_positions(admin, group)
         if group_state.mark is not None:  # the operator died right after the commit
@@ -305,7 +317,14 @@ class RewindSteps:
         report = await self._stop_before_move(job, ledger, last, wanted)
         if report is not None:
             return report
-        return await self._prepare_move(job, admin, ledger, last, group_state)
+        move = await self._prepare_move(job, admin, ledger, last, group_state)
+        return await self._record_refused_skip(job, ledger, move) if isinstance(move, ReplayReport) else move
+
+    async def _record_refused_skip(self, job: ReplayJob, ledger: RewindLedger, report: ReplayReport) -> ReplayReport:
+        """If the report gives up a skip, record that, so that a GitOps tool can't make it skip later records."""
+        if report.phase in (ReplayPhase.REFUSED, ReplayPhase.FAILED) and is_open_ended_skip(job.spec):
+            await ledger.write(replace(self._build_entry(job, RewindState.CANCELLED, None), refusal=report.message))
+        return report
 
     async def _stop_before_move(
         self, job: ReplayJob, ledger: RewindLedger, last: RewindEntry | None, wanted: Wanted
@@ -317,6 +336,8 @@ class RewindSteps:
                 "(you can still move the group to a time or an offset with another Rewind)"
             )
             return report_rewind_impossible(job, missing)
+        if last is not None and last.refusal is not None:
+            return report_skip_refused(job, last.uid, last.at, last.refusal)
         if last is not None and last.state is RewindState.CANCELLED:
             return report_rewind_cancelled(job, last.uid, last.at)
         if wanted.gives_up:
@@ -334,7 +355,7 @@ class RewindSteps:
 
         ``entry`` is its latest entry in the ledger, if any, and ``found`` has the group's present offsets.
         """
-        rewind = job.spec.rewind
+        rewind = apply_direction(job.spec)
         now = self._context.clock()
         if self._is_overdue(job):
             limit = job.spec.active_deadline_seconds
@@ -392,7 +413,7 @@ class RewindSteps:
         plan = await self._make_plan(job, state, new_group_offsets.plan_rewind)
         if isinstance(plan, ReplayReport):
             return plan
-        objection = await self._check_plan(job, plan)
+        objection = await self._check_plan(job, state, plan)
         if objection is not None:
             return objection
         if job.spec.dry_run:
@@ -420,7 +441,7 @@ class RewindSteps:
         plan = stored_plan or await self._make_plan(job, state, new_group_offsets.plan_rewind)
         if isinstance(plan, ReplayReport):  # no plan could be made
             return plan
-        objection = await self._check_plan(job, plan)
+        objection = await self._check_plan(job, state, plan)
         if objection is not None:
             return objection
 
@@ -455,6 +476,15 @@ class RewindSteps:
         consumers keep running.
         """
         observed = state.observed
+        # Nobody should stop the consumers for a Rewind that is then refused. No refusal needs the offsets of a time.
+        observed = replace(
+            observed, has_changelogs=await has_changelogs(state.admin, observed.group.group_id, observed.positions)
+        )
+        sketch = new_group_offsets.plan_rewind(
+            apply_direction(job.spec), job.name, observed, self._context.clock()
+        ).plan
+        if sketch is not None and (refusal := self._judge_plan(job, sketch, has_members=True)) is not None:
+            return refusal
         places = rewind_partitions(job.spec.rewind, observed.positions, observed.snapshot, observed.topics)
         topics = {place.topic for place in places}
         waiting = self._waits.report(job, who, topics)
@@ -465,7 +495,7 @@ class RewindSteps:
         plan = await self._make_plan(job, state, advance_approval.plan_in_advance)
         if isinstance(plan, ReplayReport):
             return plan
-        report = await self._check_plan(job, plan)
+        report = await self._check_plan(job, state, plan)
         if report is not None:
             return report
         await state.ledger.write(self._build_entry(job, RewindState.PLANNED, plan))
@@ -476,7 +506,7 @@ class RewindSteps:
 
         If a plan was made in advance, its target offsets are kept, because the approvals refer to them.
         """
-        rewind = job.spec.rewind
+        rewind = apply_direction(job.spec)
         observed = state.observed
         if rewind.to.time is not None:
             declared = list_declared_topics(self._context, job)
@@ -495,15 +525,31 @@ class RewindSteps:
             return report_rewind_refused(job, planned.refusal or "")
         return replace(planned.plan, warnings=(*planned.plan.warnings, *state.warnings))
 
-    async def _check_plan(self, job: ReplayJob, plan: RewindPlan) -> ReplayReport | None:
+    def _judge_plan(
+        self, job: ReplayJob, plan: RewindPlan, *problems: str | None, has_members: bool, is_new: bool = True
+    ) -> ReplayReport | None:
+        """Refuse a plan with all reasons at once, including the ``problems``; None if there are none."""
+        reasons = [
+            *problems,
+            explain_second_rewind(job, plan, list_other_rewinds(self._context, job)),
+            explain_prevented_move(job.spec, plan, has_members=has_members),
+        ]
+        why = explain_refusal(job.spec, list(filter(None, reasons)), plan.warnings if is_new else ())
+        return None if why is None else report_rewind_plan_refused(job, why, plan)
+
+    async def _check_plan(self, job: ReplayJob, state: _ObservedRewind, plan: RewindPlan) -> ReplayReport | None:
         """Refuse a plan that must not be carried out, or give way to a new request; None if the plan may go on."""
-        why = await explain_previous_goal(self._context, job, plan.topic_ids)
-        if why is not None:
-            return report_rewind_refused(job, why)
         topics_moved_back = {move.place.topic for move in plan.moved if move.before is None or move.shift < 0}
-        why = explain_missing_confirmation(job.spec, find_at_most_once(self._context, job, topics_moved_back))
-        if why is not None:
-            return report_rewind_refused(job, why)
+        refusal = self._judge_plan(
+            job,
+            plan,
+            await explain_previous_goal(self._context, job, plan.topic_ids),
+            explain_missing_confirmation(job.spec, find_at_most_once(self._context, job, topics_moved_back)),
+            has_members=not state.observed.group.empty,
+            is_new=state.entry is None or state.entry.uid != job.uid or state.entry.plan is not plan,
+        )
+        if refusal is not None:
+            return refusal
         if job.spec.dry_run:
             return None
         current = await read_fresh(self._context, job)
@@ -546,6 +592,8 @@ class RewindSteps:
         ``entry`` is the Rewind's latest entry in the ledger. If that has an undo's plan which is still current, the
         plan is reused. ``found`` has the group's present offsets.
         """
+        if (cancelled := report_undo_cancelled(job)) is not None:
+            return cancelled
         why = explain_expired_request(job, self._context.clock())
         if why is not None:
             return report_rewind_refused(job, why)
@@ -554,7 +602,9 @@ class RewindSteps:
         if active_clients is not None:
             return self._waits.report(job, active_clients, done.topic_ids) or refuse_busy_group(job, active_clients)
         plan = _find_current_plan(entry, RewindState.UNDOING, observed)
-        await read_fresh(self._context, job)
+        current = await read_fresh(self._context, job)
+        if (cancelled := report_undo_cancelled(replace(job, annotations=current.annotations))) is not None:
+            return cancelled
         if plan is None or entry is None:
             saved = (await ledger.snapshots(job.namespace, [done.snapshot], ())).get(done.snapshot)
             plan = new_group_offsets.plan_undo(done, replace(observed, snapshot=saved), self._context.clock())
@@ -585,7 +635,7 @@ def _find_current_move(job: ReplayJob, state: _ObservedRewind) -> RewindPlan | N
     """The Rewind's own plan in the ledger, if nothing has changed since and it has the requested direction."""
     if state.entry is not None and state.entry.key == twin_key_of(job):
         return None  # that plan may have left out moves forward
-    rewind = job.spec.rewind
+    rewind = apply_direction(job.spec)
     plan = _find_current_plan(state.entry, RewindState.PLANNED, state.observed, only_forward=rewind.only_forward)
     return plan if plan is not None and new_group_offsets.fits_direction(rewind, plan) else None
 

@@ -6,20 +6,28 @@ from sluice.api.replay_rewind import SHOWN, Rewind, RewindStatus, RewindTopic, R
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.approval.plan_description import PlanDescription, PlanFact, PlanTable
 from sluice.plan.replay.description.request import (
+    describe_accepted_risks,
     describe_allowed_repeats,
     describe_bound,
     describe_source_cluster,
     describe_topic_ids,
     list_all_partitions,
 )
-from sluice.plan.replay.rewind.descriptions import describe_advance_approval
+from sluice.plan.replay.rewind.descriptions import describe_advance_approval, describe_skips
+from sluice.plan.replay.rewind.direction import apply_direction
 from sluice.plan.text import format_count
 
 
 def describe_rewind_plan(spec: ReplayJobSpec, plan: RewindStatus | None) -> PlanDescription:
     """Describe a Rewind's plan, or only its request if ``plan`` is None."""
     subject = f"group {spec.rewind.group}"
-    requested = (describe_source_cluster(spec), *_describe_request(spec.rewind), *describe_allowed_repeats(spec))
+    requested = (
+        describe_source_cluster(spec),
+        *_describe_request(spec.rewind),
+        PlanFact("Direction", _describe_direction(spec, plan)),
+        *describe_allowed_repeats(spec),
+        *describe_accepted_risks(spec),
+    )
     if plan is None:
         return PlanDescription(subject, requested)
     facts = (
@@ -48,13 +56,14 @@ def _describe_request(rewind: Rewind) -> Iterator[PlanFact]:
     yield PlanFact("Moves to", describe_bound(rewind.to))
     topics = "; ".join(map(_describe_topic, rewind.topics))
     yield PlanFact("Topics", topics or "all topics in which the group has a committed offset")
-    yield PlanFact("Direction", _describe_direction(rewind))
 
 
-def _describe_direction(rewind: Rewind) -> str:
-    if rewind.only_back:
+def _describe_direction(spec: ReplayJobSpec, plan: RewindStatus | None) -> str:
+    """In plans of releases up to 0.6.0, a Rewind without a stated direction moved both ways."""
+    rewind = apply_direction(spec)
+    if spec.rewind.only_back or (rewind.only_back and not (plan and describe_skips(plan))):
         return "back only"
-    if rewind.only_forward:
+    if rewind.only_forward and not (plan and plan.backward):
         return "forward only, so records may be skipped, but none is read again"
     return "back or forward, so records may be skipped"
 

@@ -25,6 +25,7 @@ _SOLUTIONS_OF_REPEATS: Final[Mapping[str, str]] = {
 """These risks can have a warning for each of several replays, so their solution follows them only once."""
 _RISKS_OF_MODE: Final = {
     Mode.COPY: frozenset(Risk),
+    Mode.REWIND: frozenset([Risk.OFFSET_LOOKS_LIKE_TIME, Risk.STATE_NOT_RESET]),
     Mode.REDRIVE: frozenset(Risk).difference([Risk.START_DELETED], _SOLUTIONS_OF_REPEATS),
 }
 """A Redrive sends the dead letters that remain, however many have expired. Its command asks before repeats."""

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from sluice.plan.kafka_types import GroupDescription, GroupMember, TopicPartition
-from sluice.plan.text import describe_partitions, format_count
+from sluice.plan.text import describe_partitions, format_count, join_some
 
 _MOST_NAMED: Final = 5
 
@@ -14,6 +14,7 @@ class ActiveClients(NamedTuple):
 
     summary: str
     details: str
+    remedy: str = "stop the consumers"
 
     def describe(self, advice: str) -> str:
         """A message that begins with the problem and the ``advice``."""
@@ -29,9 +30,18 @@ def find_members(group: GroupDescription, members: Sequence[GroupMember]) -> Act
     named = "; ".join(f"{m.member_id} (client {m.client_id} at {m.host.lstrip('/')})" for m in members[:_MOST_NAMED])
     more = f" and {len(members) - _MOST_NAMED} more" if len(members) > _MOST_NAMED else ""
     subject = "The member is" if len(members) == 1 else "The members are"
-    return ActiveClients(
+    clients = ActiveClients(
         f"group {group.group_id} has {format_count(len(members), 'member')}", f"{subject} {named}{more}"
     )
+    static = [member.instance_id for member in members if member.instance_id]
+    if not static:
+        return clients
+    note = (
+        "A static member remains in the group until its session times out, even after it has stopped, and the group "
+        f"has {format_count(len(static), 'static member')} (group.instance.id {join_some(static)})"
+    )
+    remedy = "stop any consumers that still run and let their sessions time out"
+    return ActiveClients(clients.summary, f"{note}. {clients.details}", remedy)
 
 
 def describe_other_clients(group: str, moved: Sequence[TopicPartition]) -> ActiveClients:

@@ -11,13 +11,14 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay_rewind import Rewind
 from sluice.plan.approval.approvers import broken_glass, decide_approval
 from sluice.plan.late_requests import REQUEST_LIMIT
+from sluice.plan.replay.rewind.direction import apply_direction
 from sluice.plan.replay.rewind.new_group_offsets import (
     RewindInput,
     RewindPlan,
     RewindPlanResult,
     TargetOffset,
     plan_rewind,
-    rewind_partitions,
+    planned_partitions,
 )
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_time
@@ -51,8 +52,11 @@ def plan_in_advance(rewind: Rewind, job: str, observed: RewindInput, now: dateti
     unrestricted = plan_rewind(in_any_direction, job, observed, now)
     if unrestricted.plan is None:
         return unrestricted
+    places = set(planned_partitions(rewind, observed))
     targets = {}
     for move in unrestricted.plan.moves:
+        if move.place not in places:
+            continue
         if move.before is None or rewind.only_back:
             targets[move.place] = TargetOffset(move.after, skip_from=move.after)
         else:
@@ -90,7 +94,7 @@ def explain_outdated_plan(job: ReplayJob, plan: RewindPlan, observed: RewindInpu
     end = _find_end(job, plan.hash)
     if end is not None and now >= end:
         return f"its approval ended at {format_time(end)}"
-    return explain_uncovered_change(job.spec.rewind, plan, observed)
+    return explain_uncovered_change(apply_direction(job.spec), plan, observed)
 
 
 def explain_abandoned_plan(job: ReplayJob, plan: RewindPlan, now: datetime) -> str | None:
@@ -115,7 +119,7 @@ def explain_uncovered_change(rewind: Rewind, plan: RewindPlan, observed: RewindI
     It does cover a group that reads on, and a target that retention deletes: the group then starts at the first
     remaining record, as it would if retention had come right after the Rewind.
     """
-    places = rewind_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    places = planned_partitions(rewind, keep_targets(plan, observed))
     if added := sorted(set(places) - set(plan.targets)):
         return f"the Rewind now also applies to {describe_partitions(added)}"
     if removed := sorted(set(plan.targets) - set(places)):

@@ -1,33 +1,34 @@
-"""The direction of a Rewind that the user confirms by its dry run.
+"""The direction in which a Rewind may move its group.
 
-The group keeps reading until its consumers stop, which can be days later. By then it may have passed the target, and
-the same request would move it back. So a Rewind whose dry run moves nothing back is created with ``onlyForward``.
+It follows from the spec alone, and never from where the group is, because the group keeps reading until its consumers
+stop.
 """
 
-from dataclasses import replace
-
-from sluice.api.objects import ReplayJob
 from sluice.api.replay_rewind import Edge, Rewind
+from sluice.api.replay_risks import Risk
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 
 
-def may_move_forward(rewind: Rewind) -> bool:
-    """Whether a Rewind may move offsets forward, past records that the group hasn't read."""
-    is_backward_goal = rewind.to.at is Edge.EARLIEST or (rewind.to.shift is not None and rewind.to.shift <= 0)
-    return not (rewind.only_back or is_backward_goal)
+def apply_direction(spec: ReplayJobSpec) -> Rewind:
+    """The spec's Rewind with the ``onlyBack`` or ``onlyForward`` that it implies. With neither, it moves both ways.
+
+    The result is only for planning. It must never be hashed, because ``onlyBack`` is a part of the ledger key.
+    """
+    rewind = spec.rewind
+    if rewind.only_back or rewind.only_forward:
+        return rewind
+    if _aims_ahead(rewind):
+        return rewind.model_copy(update={"only_forward": True})
+    # A snapshot moves the group forward if somebody has reset it by accident.
+    if rewind.to.snapshot or rewind.to.snapshot_at or Risk.RECORDS_SKIPPED in (spec.accept or ()):
+        return rewind
+    return rewind.model_copy(update={"only_back": True})
 
 
-def needs_only_forward(trial: ReplayJob) -> bool:
-    """Whether ``trial`` is the dry run of a Rewind that moves nothing back, but could do so later."""
-    plan = trial.status.rewind
-    if plan is None or plan.backward:
-        return False
-    if plan.moved and not plan.forward:
-        # The plan restores lost offsets. Consumers that start at the end in the meantime haven't read what is between.
-        return False
-    return may_move_forward(trial.spec.rewind) and not trial.spec.rewind.only_forward
+def is_open_ended_skip(spec: ReplayJobSpec) -> bool:
+    """Whether this is a Rewind that would skip other records if it ran later: one to ``Latest``, or by ``+N``."""
+    return spec.mode is Mode.REWIND and not (spec.dry_run or spec.rewind.only_back) and _aims_ahead(spec.rewind)
 
 
-def add_only_forward(trial: ReplayJob) -> ReplayJob:
-    """The dry run with ``onlyForward``, which doesn't change a plan that moves nothing back."""
-    rewind = trial.spec.rewind.model_copy(update={"only_forward": True})
-    return replace(trial, spec=trial.spec.model_copy(update={"rewind_": rewind}))
+def _aims_ahead(rewind: Rewind) -> bool:
+    return rewind.to.at is Edge.LATEST or (rewind.to.shift or 0) > 0

@@ -1,4 +1,7 @@
-"""A Rewind's plan: the new positions of a group, or the previous ones for its undo."""
+"""A Rewind's plan: the new positions of a group, or the previous ones for its undo.
+
+A Rewind that is planned here comes from `apply_direction`, so it moves both ways unless it has a direction.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
@@ -20,14 +23,14 @@ from sluice.plan.group.snapshot_choice import (
     requires_all_records,
 )
 from sluice.plan.group.start_positions import partitions_of
-from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import SHARE, GroupDescription, GroupMember, TopicDescription, TopicPartition
 from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.records.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.replay.rewind import rewind_warnings
 from sluice.plan.replay.rewind.active_clients import ActiveClients, describe_other_clients
 from sluice.plan.streams_applications import is_repartition_of
 from sluice.plan.text import describe_partitions, format_count, name_items
-from sluice.plan.times import to_utc
+from sluice.plan.times import guess_time, to_utc
 from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_group_starts
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight
 
@@ -138,6 +141,10 @@ class RewindPlan:
             return self.moves_hash
         return content_hash([self.group, self.list_targets(), dict(self.topic_ids), self.targets_planned_at])
 
+    def has_warning(self, *codes: WarningCode) -> bool:
+        """Whether the plan has a warning with one of these codes."""
+        return any(warning.code in codes for warning in self.warnings)
+
     def list_targets(self) -> list[list[str | int]]:
         """The targets as they are hashed and stored: topic, partition, offset, and the start of the allowed skip."""
         return [
@@ -192,8 +199,7 @@ def rewind_snapshot_name(job: str, plan: RewindPlan) -> str:
 def rewind_identity(rewind: Rewind) -> dict[str, Any]:
     """The settings that make two Rewinds the same; confirmations and the time to wait aren't among them.
 
-    Neither is ``onlyForward``. Commands set it depending on where the group is, and the same command has to find
-    the same ledger entries each time.
+    Neither is ``onlyForward``, which commands of earlier releases set depending on where the group was.
     """
     to = rewind.to
     if to.snapshot_at is not None:
@@ -222,7 +228,7 @@ def rewind_partitions(
 ) -> list[TopicPartition]:
     """The existing partitions that a Rewind covers and in which the group, or its goal snapshot, has an offset."""
     has = snapshot.positions if snapshot is not None else positions
-    return _keep_meant(rewind, (place for place in has if partition_exists(place, topics)))
+    return keep_meant(rewind, (place for place in has if partition_exists(place, topics)))
 
 
 def untouched_partitions(
@@ -232,12 +238,32 @@ def untouched_partitions(
     with_offset = set(positions)
     if snapshot is not None:
         with_offset.update(snapshot.positions)
-    return _keep_meant(rewind, (place for place in partitions_of(topics, topics) if place not in with_offset))
+    return keep_meant(rewind, (place for place in partitions_of(topics, topics) if place not in with_offset))
+
+
+def planned_partitions(rewind: Rewind, observed: RewindInput) -> list[TopicPartition]:
+    """The `rewind_partitions`, and those in which the group gets its first offset because it is to read all records.
+
+    Without an offset, the group might skip those records. No later offset is committed in such a partition, because
+    the group might have read the records before it.
+    """
+    known = rewind, observed.positions, observed.snapshot, observed.topics
+    places = rewind_partitions(*known)
+    if rewind.only_forward or (rewind.to.time is None and rewind.to.at is not Edge.EARLIEST):
+        return places
+    for place in untouched_partitions(*known):
+        bounds = observed.bounds[place]
+        goal = _find_goal(rewind, place, observed)[0]
+        if observed.targets:
+            goal = observed.targets[place].offset if place in observed.targets else None
+        if goal is not None and goal <= bounds.start < bounds.stable:
+            places.append(place)
+    return sorted(places)
 
 
 def find_deleted_records(rewind: Rewind, observed: RewindInput) -> dict[TopicPartition, DeletedRecords]:
     """The records from a Rewind's goal on that Kafka has deleted, or may have."""
-    places = rewind_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    places = planned_partitions(rewind, observed)
     if rewind.to.time is not None:
         return list_deleted_records(_starts_at_time(observed, places))
     goals = {place: max(0, _find_goal(rewind, place, observed)[0] or 0) for place in places}
@@ -249,7 +275,7 @@ def _starts_at_time(observed: RewindInput, places: Iterable[TopicPartition]) -> 
     return {place: start for place in places if (start := observed.bounds[place].at_time) is not None}
 
 
-def _keep_meant(rewind: Rewind, places: Iterable[TopicPartition]) -> list[TopicPartition]:
+def keep_meant(rewind: Rewind, places: Iterable[TopicPartition]) -> list[TopicPartition]:
     """The partitions that a Rewind names; if it names none, all but those of Kafka Streams' internal topics."""
     named = {topic.topic: topic.partitions for topic in rewind.topics}
     if not named:
@@ -410,7 +436,7 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
     if (why := explain_refused_rewind(rewind, observed)) is not None:
         return RewindPlanResult(None, why)
     notes = _Notes()
-    places = rewind_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    places = planned_partitions(rewind, observed)
     moves = [
         PositionMove(place, observed.positions.get(place), _choose_offset(rewind, place, observed, notes))
         for place in places
@@ -423,10 +449,13 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
         warnings += observed.snapshot.warn_of_metadata()
     warnings += _warn_of_start(rewind, observed, set(places) - set(notes.passed))
     warnings += _warn_of_ends(rewind, notes)
-    warnings += _warn_of_untouched(rewind, observed)
+    warnings += _warn_of_untouched(rewind, observed, set(places))
     warnings += _warnings(rewind, observed, places)
+    moves_back = any(move.shift < 0 for move in moves)
+    # A group with members reads on, so it may be past the goal by the time that it is moved.
+    if observed.has_changelogs and (moves_back or not (observed.group.empty or rewind.only_forward)):
+        warnings.append(rewind_warnings.warn_of_streams_state())
     if notes.skipped:
-        moves_back = any(move.shift < 0 for move in moves)
         warnings.append(rewind_warnings.warn_of_skipped_records(dict(notes.skipped), also_moves_back=moves_back))
     ids = _ids(observed.topics, (move.place for move in moves))
     skipped = sum(notes.skipped.values())
@@ -524,14 +553,15 @@ def find_other_clients(plan: RewindPlan, positions: Positions, now: datetime) ->
 
 
 def fits_direction(rewind: Rewind, plan: RewindPlan) -> bool:
-    """Whether a stored plan agrees with ``onlyForward``.
+    """Whether a stored plan agrees with the Rewind's direction.
 
-    That field isn't part of the ledger key, so the plan may be that of an earlier object with another value, or of a
-    release that doesn't know the field.
+    The ledger key doesn't determine the direction, so the plan may be that of an earlier object with another one, or
+    of a release in which every Rewind moved both ways.
     """
-    if rewind.only_forward:
-        return not plan.backward
-    return all(warning.code is not WarningCode.ALREADY_PAST for warning in plan.warnings)
+    skips = plan.forward if plan.skipped is None else plan.skipped
+    fits_forward = not skips if rewind.only_back else not plan.has_warning(WarningCode.NOT_REACHED)
+    fits_back = not plan.backward if rewind.only_forward else not plan.has_warning(WarningCode.ALREADY_PAST)
+    return fits_forward and fits_back
 
 
 def has_passed_goal(rewind: Rewind, observed: RewindInput) -> bool:
@@ -580,15 +610,12 @@ def _choose_offset(rewind: Rewind, place: TopicPartition, observed: RewindInput,
 
 def _classify_missed_goal(goal: int | None, before: int | None, after: int) -> _End | None:
     """The reason to warn that the new offset ``after`` isn't the ``goal``; None if there is none."""
-    if after == before:
-        return _End.ALREADY_THERE if goal is not None and goal > after else None
     if goal is None:
-        return _End.TOO_LATE
+        return None if after == before else _End.TOO_LATE
     if goal > after:
-        return _End.ENDS_BEFORE
-    if goal < after == 0:  # a later first offset means deleted records, which have their own warning
-        return _End.STARTS_LATER
-    return None
+        return _End.ALREADY_THERE if after == before else _End.ENDS_BEFORE
+    # A later first offset means deleted records, which have their own warning.
+    return _End.STARTS_LATER if goal < after == 0 else None
 
 
 def _find_goal(rewind: Rewind, place: TopicPartition, observed: RewindInput) -> tuple[int | None, int]:
@@ -620,10 +647,12 @@ def _warn_of_start(rewind: Rewind, observed: RewindInput, places: Set[TopicParti
         yield warn_of_deleted_start(first, describe_partitions(list(deleted)), observed.archive)
 
 
-def _warn_of_untouched(rewind: Rewind, observed: RewindInput) -> Iterable[ReplayWarning]:
-    """Partitions without an offset that have records for the group, or that the spec lists by number."""
+def _warn_of_untouched(rewind: Rewind, observed: RewindInput, planned: Set[TopicPartition]) -> Iterable[ReplayWarning]:
+    """Partitions that remain without an offset and have records for the group, or that the spec lists by number."""
     listed = {TopicPartition(topic.topic, number) for topic in rewind.topics for number in topic.partitions}
-    untouched = untouched_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    untouched = sorted(
+        set(untouched_partitions(rewind, observed.positions, observed.snapshot, observed.topics)) - planned
+    )
     counts = {place: _count_from_goal(rewind, bounds) for place in untouched if (bounds := observed.bounds.get(place))}
     if places := [place for place in untouched if counts.get(place) or place in listed]:
         yield rewind_warnings.warn_of_missing_offsets(places, sum(counts.values()))
@@ -656,10 +685,13 @@ def _warn_of_ends(rewind: Rewind, notes: _Notes) -> Iterable[ReplayWarning]:
 
 
 def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPartition]) -> Iterable[ReplayWarning]:
-    """Warnings about open transactions, partitions that aren't moved, undetectable consumers and Streams state.
+    """Warnings about a mistaken offset, open transactions, partitions that aren't moved and undetectable consumers.
 
     ``places`` are the partitions that the Rewind covers.
     """
+    offset = rewind.to.offset
+    if offset and (time := guess_time(offset)) and all(observed.bounds[place].latest < offset for place in places):
+        yield rewind_warnings.warn_of_time_as_goal(offset, time)
     with_open_transaction = [place for place in places if observed.bounds[place].stable < observed.bounds[place].latest]
     if with_open_transaction and observed.snapshot is None:
         yield rewind_warnings.warn_of_stable_end(with_open_transaction)
@@ -670,16 +702,12 @@ def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPar
     if deleted and not rewind.topics:
         yield rewind_warnings.warn_of_deleted_partitions(deleted)
     existing = [place for place in observed.positions if partition_exists(place, observed.topics)]
-    missing_from_snapshot = _keep_meant(rewind, (place for place in existing if place not in covered))
+    missing_from_snapshot = keep_meant(rewind, (place for place in existing if place not in covered))
     if missing_from_snapshot:
         yield rewind_warnings.warn_of_partitions_after_snapshot(missing_from_snapshot)
 
     if not observed.group.protocol_type:
         yield rewind_warnings.warn_of_undetectable_consumers()
-    has_repartitions = any(is_repartition_of(rewind.group, place.topic) for place in covered)
-    is_streams_application = observed.group.protocol_type == STREAMS or observed.has_changelogs or has_repartitions
-    if is_streams_application:
-        yield rewind_warnings.warn_of_streams_state()
 
 
 def _ids(topics: Topics, places: Iterable[TopicPartition]) -> dict[str, str]:

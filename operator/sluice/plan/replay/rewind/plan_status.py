@@ -1,6 +1,7 @@
 """A Rewind's plan as users see it: in ``status.rewind``, and in words."""
 
 from dataclasses import replace
+from typing import Final
 
 from sluice.api.replay_rewind import SHOWN, RewindStatus, RewoundPosition
 from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan, Targets
@@ -9,6 +10,16 @@ from sluice.plan.warnings.stored_warnings import (
     with_warnings,
 )
 from sluice.plan.warnings.warning_codes import WarningCode, list_texts, sort_by_weight
+
+_OF_MISSED_GOALS: Final = (
+    WarningCode.NOT_REACHED,
+    WarningCode.OFFSETS_NOT_MOVED,
+    WarningCode.NO_COMMITTED_OFFSET,
+    WarningCode.START_DELETED,
+    WarningCode.MOVED_TO_START,
+    WarningCode.MOVED_TO_NEAREST,
+)
+"""Warnings that show that the group isn't at the requested offset in some partition."""
 
 
 def rewind_status(plan: RewindPlan, *, snapshot: bool) -> RewindStatus:
@@ -51,8 +62,9 @@ def _show_move(move: PositionMove, targets: Targets) -> RewoundPosition:
 def summarize_rewind(plan: RewindPlan, *, done: bool) -> str:
     """Summary of a plan in a sentence; in the past tense if it is ``done``."""
     if not plan.moved:
-        is_past = any(warning.code is WarningCode.ALREADY_PAST for warning in plan.warnings)
-        where = "at or past" if is_past else "at"
+        if plan.has_warning(*_OF_MISSED_GOALS):
+            return f"no offset of group {plan.group} {'was' if done else 'will be'} changed"
+        where = "at or past" if plan.has_warning(WarningCode.ALREADY_PAST) else "at"
         return f"group {plan.group} {'was' if done else 'is'} already {where} the requested offsets"
     back = f"back by {format_count(plan.backward, 'offset')}" if plan.backward else ""
     forward = f"forward by {format_count(plan.forward, 'offset')}" if plan.forward else ""

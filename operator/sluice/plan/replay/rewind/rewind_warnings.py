@@ -7,7 +7,7 @@ from typing import Final
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.text import describe_partitions, format_count
-from sluice.plan.times import format_duration, format_rfc3339, guess_time
+from sluice.plan.times import format_duration, format_rfc3339
 from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 _NAMED: Final = 5
@@ -42,8 +42,8 @@ def warn_of_missing_offsets(partitions: Places, records: int) -> str:
 def warn_of_offset_before_start(partitions: Places, offset: int | None) -> str:
     """The requested offset is before the first record; ``offset`` is None if it differs between partitions."""
     return (
-        f"{describe_partitions(partitions)} {_verb(partitions, 'start')} after {_name_offset(offset)}, so the group is "
-        "moved to the first record there"
+        f"{describe_partitions(partitions)} {_verb(partitions, 'start')} after {_name_offset(offset)}, so the first "
+        "record is used there"
     )
 
 
@@ -52,7 +52,7 @@ def warn_of_offset_after_end(partitions: Places, offset: int | None) -> str:
     """The requested offset is after the last record; ``offset`` is None if it differs between partitions."""
     return (
         f"{describe_partitions(partitions)} {_verb(partitions, 'end')} before {_name_offset(offset)}, so the group is "
-        f"moved to the end there{_suggest_time(offset)}"
+        "moved to the end there"
     )
 
 
@@ -61,13 +61,14 @@ def warn_of_group_at_end(partitions: Places, offset: int | None) -> str:
     """The requested offset is after the last record, which the group has already read."""
     return (
         f"{describe_partitions(partitions)} {_verb(partitions, 'end')} before {_name_offset(offset)}, and the group is "
-        f"already at the end there{_suggest_time(offset)}"
+        "already at the end there"
     )
 
 
-def _suggest_time(offset: int | None) -> str:
-    time = None if offset is None else guess_time(offset)
-    return "" if time is None else f" (if you meant a time, set spec.rewind.to.time to {format_rfc3339(time)})"
+@warning_sentence(WarningCode.OFFSET_LOOKS_LIKE_TIME)
+def warn_of_time_as_goal(offset: int, time: datetime) -> str:
+    """No partition has reached the requested offset, which would be a plausible time."""
+    return f"there is no offset {offset} yet. If you meant a time, set spec.rewind.to.time to {format_rfc3339(time)}"
 
 
 @warning_sentence(WarningCode.APPROVED_TARGET_KEPT)
@@ -88,12 +89,12 @@ def warn_of_time_after_end(partitions: Places, time: datetime) -> str:
     )
 
 
-@warning_sentence(WarningCode.OFFSETS_NOT_MOVED)
+@warning_sentence(WarningCode.NOT_REACHED)
 def warn_of_only_back(partitions: Places) -> str:
     """The group would have to move forward."""
     return (
         f"the group keeps its offset in {describe_partitions(partitions)}, because it hasn't reached the "
-        "requested position there and spec.rewind.onlyBack is set"
+        "requested position there and this Rewind only moves back"
     )
 
 
@@ -146,9 +147,8 @@ def warn_of_undetectable_consumers() -> str:
 def warn_of_streams_state() -> str:
     """The group's application has state."""
     return (
-        "the group belongs to a Kafka Streams application, and a Rewind doesn't reset its state stores and "
-        "internal topics. Records that it reads again are added to its state again. To reset the state, use "
-        "Kafka's application reset tool"
+        "the group belongs to a Kafka Streams application, and a Rewind doesn't reset its state stores, so records "
+        "that it reads again are added to its state again. To reset the state too, use Kafka's application reset tool"
     )
 
 
@@ -158,7 +158,7 @@ def warn_of_active_group(clients: ActiveClients, wait_seconds: int) -> str:
     if wait_seconds:
         return clients.describe(f"the Rewind waits up to {format_duration(wait_seconds)} for you to stop the consumers")
     return clients.describe(
-        "stop the consumers first, or set spec.rewind.waitForInactiveSeconds so that the Rewind waits for you to do so"
+        f"{clients.remedy} first, or set spec.rewind.waitForInactiveSeconds so that the Rewind waits for you to do so"
     )
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
-from sluice.api.replay import ReplayPhase, Wanted
+from sluice.api.replay import ReplayControl, ReplayPhase, Wanted
 from sluice.plan.late_requests import REQUEST_LIMIT
 from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.replay.rewind.advance_approval import find_approval_end
@@ -20,6 +20,7 @@ from sluice.plan.replay.rewind.plan_status import (
 )
 from sluice.plan.replay.rewind.rewind_warnings import warn_of_active_group
 from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding, report_end, report_planned, report_refused
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens
 from sluice.plan.times import format_duration, format_time
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
@@ -66,7 +67,7 @@ def find_wait_end(job: ReplayJob, now: datetime) -> datetime:
 def refuse_busy_group(job: ReplayJob, clients: ActiveClients) -> ReplayReport:
     """Refuse a Rewind, or its undo, because its wait has ended and the group still has ``clients``."""
     if job.status.phase in UNDOABLE:  # the spec can't be changed, so an undo can't be given a longer wait
-        return _refuse_undo(job, clients.describe(f"stop the consumers, and run {_format_undo(job)} again"))
+        return _refuse_undo(job, clients.describe(f"{clients.remedy}, and run {_format_undo(job)} again"))
     wait = job.spec.rewind.wait_for_inactive_seconds
     if not wait:
         return report_refused(warn_of_active_group(clients, wait_seconds=0).text)
@@ -78,7 +79,7 @@ def refuse_busy_group(job: ReplayJob, clients: ActiveClients) -> ReplayReport:
         what = f"the approval of plan {job.status.plan_hash} ended at {format_time(end)}"
         when = "sooner after the next approval"
     late = clients._replace(summary=f"{clients.summary}, and {what}")
-    advice = f"for another attempt, stop the consumers {when}, or increase spec.rewind.waitForInactiveSeconds"
+    advice = f"for another attempt, {clients.remedy} {when}, or increase spec.rewind.waitForInactiveSeconds"
     return report_refused(late.describe(advice))
 
 
@@ -86,8 +87,8 @@ def report_busy_group(
     job: ReplayJob, clients: ActiveClients, until: datetime, now: datetime, advice: str
 ) -> ReplayReport:
     """Report that a Rewind, or its undo, waits for the group's ``clients`` to stop. ``advice`` may be empty."""
-    waits = f"the Rewind waits until {format_time(until)} for all members to leave the group"
     undoes = job.status.phase in UNDOABLE
+    waits = f"the {'undo' if undoes else 'Rewind'} waits until {format_time(until)} for all members to leave the group"
     is_known = any(condition.reason == Reason.GROUP_ACTIVE.value for condition in job.status.conditions)
     return ReplayReport(
         standing=ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
@@ -110,10 +111,23 @@ def report_rewind_planned(
     return replace(report, event_message=summary)
 
 
+def report_rewind_plan_refused(job: ReplayJob, why: str, plan: RewindPlan) -> ReplayReport:
+    """Refuse a Rewind because of its plan, which a dry run also shows."""
+    fields = {"rewind": rewind_status(plan, snapshot=False)} if job.spec.dry_run else {}
+    return replace(report_refused(why), fields=fields)
+
+
+def report_skip_refused(job: ReplayJob, uid: str, at: str, why: str) -> ReplayReport:
+    """Report the recorded refusal of a skip, whose ReplayJob had this ``uid``."""
+    if uid != job.uid:
+        why = f"a Rewind with this name and spec was refused at {at}, and could skip more now. At that time, {why}"
+    return report_refused(why)
+
+
 def report_rewound(job: ReplayJob, plan: RewindPlan, uid: str, at: str) -> ReplayReport:
     """Report that the group's offsets were moved at ``at``, by this or an earlier ReplayJob with ``uid``."""
     done = describe_rewind(plan, done=True)
-    misses_records = plan.skipped or any(warning.code in _OF_MISSED_RECORDS for warning in plan.warnings)
+    misses_records = plan.skipped or plan.has_warning(*_OF_MISSED_RECORDS)
     message = f"the Rewind {'completed with warnings' if misses_records else 'succeeded'}: {done}"
     if misses_records and plan.moved:
         message += f". To undo the Rewind, run {_format_undo(job)}"
@@ -151,12 +165,22 @@ def _format_undo(job: ReplayJob) -> str:
 
 
 def _refuse_undo(job: ReplayJob, why: str) -> ReplayReport:
-    message = f"the Rewind completed, but couldn't be undone: {why}"
-    control = job.status.control.model_copy(update={"wanted": Wanted.RUN}) if job.status.control else None
-    report = ReplayReport(
-        standing=ReplayStanding.COMPLETE, reason=Reason.COMPLETED, message=message, fields={"control": control}
-    )
+    report = _give_up_undo(job.status.control, f"the Rewind completed, but couldn't be undone: {why}")
     return replace(report, event="Warning", event_reason=Reason.REFUSED)
+
+
+def report_undo_cancelled(job: ReplayJob) -> ReplayReport | None:
+    """Give up a Rewind's undo if there is a new request to cancel; otherwise None."""
+    control = apply_control_tokens(job.annotations, job.status.control, (ControlAct.CANCEL,))
+    if control is job.status.control:
+        return None
+    message = f"the Rewind completed, and its undo was cancelled. To undo it after all, run {_format_undo(job)}"
+    return replace(_give_up_undo(control, message), event="Normal", event_reason=Reason.CANCELLED)
+
+
+def _give_up_undo(control: ReplayControl | None, message: str) -> ReplayReport:
+    fields = {"control": control.model_copy(update={"wanted": Wanted.RUN}) if control else None}
+    return ReplayReport(standing=ReplayStanding.COMPLETE, reason=Reason.COMPLETED, message=message, fields=fields)
 
 
 def report_rewind_cancelled(job: ReplayJob, uid: str, at: str) -> ReplayReport:
