@@ -253,6 +253,8 @@ def test_with_a_list_of_namespaces_the_operator_gets_only_the_essential_cluster_
         "validatingadmissionpolicies": (["chart-sluice-held"], ["create", "delete", "get", "patch"]),
         "subjectaccessreviews": (None, ["create"]),
         "storageclasses": (None, ["list"]),
+        "kafkatopics": (None, ["list"]),
+        "kafkas": (None, ["get"]),
         "namespaces": (["chart-a", "chart-b"], ["get"]),
     }
     roles = [role["metadata"] for role in of_kind(bodies, "Role")]

@@ -44,6 +44,18 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkatopics
+  verbs:
+  - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkas
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - nodes
@@ -213,18 +225,6 @@ rules:
   - certificaterequests
   verbs:
   - list
-- apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkatopics
-  verbs:
-  - list
-- apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkas
-  verbs:
-  - get
 - apiGroups:
   - ''
   resources:

@@ -44,6 +44,18 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkatopics
+  verbs:
+  - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkas
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - namespaces
@@ -2154,18 +2166,6 @@ rules:
   verbs:
   - list
 - apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkatopics
-  verbs:
-  - list
-- apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkas
-  verbs:
-  - get
-- apiGroups:
   - ''
   resources:
   - pods
@@ -2388,18 +2388,6 @@ rules:
   - certificaterequests
   verbs:
   - list
-- apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkatopics
-  verbs:
-  - list
-- apiGroups:
-  - kafka.strimzi.io
-  resources:
-  - kafkas
-  verbs:
-  - get
 - apiGroups:
   - ''
   resources:
