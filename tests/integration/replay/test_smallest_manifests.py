@@ -23,6 +23,7 @@ from harness.servers.kafka import KafkaCluster, start_cluster
 from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
+from sluice.plan.kafka_types import TopicPartition
 
 DAY_MS = 86_400_000
 
@@ -168,3 +169,37 @@ async def test_a_copy_waits_for_a_transaction_that_was_open_at_the_request(
     await reach_phase(there, key, "Completed")
     assert count(eager, target) == expected
     assert records(read_back(eager, target)) == records(read_back(eager, source))
+
+
+@pytest.mark.parametrize("offset", [10, 20], ids=["between two batches", "all records"])
+async def test_a_copy_is_refused_if_a_client_has_deleted_its_start_from_a_quiet_topic(
+    there: World, eager: KafkaCluster, offset: int
+) -> None:
+    source, target = f"{there.namespace}.source", await asyncio.to_thread(make_topic, eager)
+    await apply_topic(there, source)
+    write(eager, source, 10, age_ms=2 * DAY_MS)
+    write(eager, source, 10, age_ms=DAY_MS)
+    await there.admin.trim({TopicPartition(source, 0): offset}, await there.admin.describe_topics([source]))
+    spec = {"source": {"topic": source, "range": {"from": {"ago": "3d"}}}, "target": {"topic": target}}
+
+    status = await reach_phase(there, await there.apply("ReplayJob", "replay", spec), "Refused")
+
+    assert "StartDeleted" in str(status["conditions"])
+
+
+async def test_a_quiet_topic_whose_older_records_have_expired_is_copied(there: World, eager: KafkaCluster) -> None:
+    source, target = f"{there.namespace}.source", await asyncio.to_thread(make_topic, eager)
+    await apply_topic(there, source)
+    write(eager, source, 10, age_ms=10 * DAY_MS)
+    place = TopicPartition(source, 0)
+
+    async def has_expired() -> bool:
+        return (await there.admin.earliest_offsets([place]))[place] == 10
+
+    await eventually(has_expired)
+    write(eager, source, 10, age_ms=DAY_MS)
+    spec = {"source": {"topic": source, "range": {"from": {"ago": "3d"}}}, "target": {"topic": target}}
+
+    status = await reach_phase(there, await there.apply("ReplayJob", "replay", spec | {"dryRun": True}), "Planned")
+
+    assert "OlderRecordsExpired" in status["plan"]["warningCodes"]

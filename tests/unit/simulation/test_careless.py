@@ -13,6 +13,7 @@ RISKS = [
     (OLD_RECORDS, "ShortRetention", "expired"),
     ({"deleted": "beyond the start", "start": "offset"}, "StartDeleted", "deleted"),
     ({"deleted": "beyond the start", "start": "time", "source": "forever"}, "StartDeleted", "deleted"),
+    ({"deleted": "beyond the start", "start": "time"}, "StartDeleted", "deleted"),
     ({"age": "months", "source": "30d", "start": "time"}, "StartDeleted", "deleted"),
     ({"undated": "in the middle", "start": "time"}, "UndatedRecords", "undated"),
     ({"target_partitions": "twice as many"}, "KeysSplit", "misplaced"),

@@ -16,6 +16,7 @@ TABLE = KEEP | {"cleanup.policy": "compact", "min.compaction.lag.ms": str(10**13
 BY_VALUE = {"value": {"cel": "value.country == 'SE'"}}
 BY_HEADER = {"headers": [{"name": "country", "exact": ["SE"]}]}
 KEY = Key("ReplayJob", "shop", "copy")
+FOLLOWING = Key("ReplayJob", "shop", "following")
 
 
 @pytest.fixture
@@ -26,13 +27,13 @@ def shop():
         yield running
 
 
-def write(shop, changes, topic="customers"):
+def write(shop, changes, topic="customers", partition=0):
     """Write records such as ``anna=SE``, a second apart. ``anna=`` is a tombstone."""
     for change in changes.split():
         key, country = change.split("=")
         value = f'{{"country": "{country}"}}' if country else None
         headers = (("country", country.encode()),) if country else ()
-        shop.kafka.produce(topic, 0, NewRecord(key, value, headers))
+        shop.kafka.produce(topic, partition, NewRecord(key, value, headers))
         shop.wait(1)
 
 
@@ -116,11 +117,78 @@ def test_the_copy_of_the_next_range_deletes_a_key_that_the_previous_copy_wrote(s
     write(shop, "anna= ola=")
     compact_source(shop)
 
-    following = Key("ReplayJob", "shop", "following")
-    start(shop, following, source={"topic": "customers", "range": {"from": {"offset": 2}}})
-    finish(shop, following)
+    start(shop, FOLLOWING, source={"topic": "customers", "range": {"from": {"offset": 2}}})
+    finish(shop, FOLLOWING)
 
     assert read(shop) == "anna=SE anna="
+
+
+def copy_next_range(shop, phase="Completed", **fields):
+    """Copy two values, and then their tombstones with another ReplayJob. The values are copied after their deletion."""
+    write(shop, "anna=SE ola=NO anna= ola=")
+    fields = {"select": BY_HEADER, "ordering": "Refuse"} | fields
+    start(shop, source={"topic": "customers", "range": {"to": {"offset": 2}}}, **fields)
+    finish(shop)
+    start(shop, FOLLOWING, source={"topic": "customers", "range": {"from": {"offset": 2}}}, **fields)
+    finish(shop, FOLLOWING, phase)
+
+
+def test_the_copy_of_the_next_range_deletes_a_key_in_a_target_that_replaces_timestamps(shop):
+    shop.kafka.set_config("swedes", {"message.timestamp.type": "LogAppendTime"})
+
+    copy_next_range(shop)
+
+    assert read(shop) == "anna=SE anna="
+
+
+def test_the_copy_of_the_next_range_finds_the_filtered_header_under_its_new_name(shop):
+    copy_next_range(shop, headers={"rename": {"country": "land"}})
+
+    assert read(shop) == "anna=SE anna="
+
+
+def test_the_copy_of_the_next_range_may_drop_a_header_that_the_filter_does_not_read(shop):
+    copy_next_range(shop, select=BY_VALUE, headers={"drop": ["country"]})
+
+    assert read(shop) == "anna=SE anna="
+
+
+@pytest.mark.parametrize(
+    ("fields", "timestamps", "reason"),
+    [
+        ({"headers": {"drop": ["country"]}}, "CreateTime", "removes the header country"),
+        ({"select": {"value": {"cel": "value.country == 'SE' && offset < 9"}}}, "CreateTime", "reads offsets"),
+        ({"ordering": "AcceptReordering"}, "LogAppendTime", "replaces timestamps"),
+    ],
+)
+def test_the_copy_of_the_next_range_is_refused_if_it_cannot_recognize_earlier_copies(shop, fields, timestamps, reason):
+    shop.kafka.set_config("swedes", {"message.timestamp.type": timestamps})
+
+    copy_next_range(shop, "Refused", **fields)
+
+    message = shop.get_condition(FOLLOWING, "Ready")["message"]
+    assert reason in message
+    assert "spec.accept: [TombstonesMissing]" in message
+
+
+@pytest.mark.parametrize(("before", "after"), [(1, 2), (2, 1)])
+def test_a_worker_that_takes_over_a_partition_deletes_the_keys_that_another_one_has_copied(shop, before, after):
+    """Without the header, only the producer shows that the replay has written a key."""
+    for topic in ("wide", "wide-swedes"):
+        shop.kafka.create_topic(topic, 2, TABLE)
+    others = " ".join(f"k{number}=SE" for number in range(30))
+    write(shop, f"anna=SE {others} anna=", "wide")
+    write(shop, f"bo=SE {others} bo=", "wide", partition=1)
+    topics = {"source": {"topic": "wide"}, "target": {"topic": "wide-swedes"}}
+    fields = {"select": BY_HEADER, "headers": {"drop": ["country"]}, "pace": {"recordsPerSecond": 1}}
+    start(shop, parallelism=before, **topics, **fields)
+    wait_until(shop, lambda: {"anna=SE", "bo=SE"} <= set(read(shop, "wide-swedes").split()))
+
+    shop.edit(KEY, {"parallelism": after})
+    status = finish(shop)
+
+    assert status["plan"]["sharing"]
+    assert sorted(read(shop, "wide-swedes").split()) == sorted(f"anna=SE bo=SE {others} {others} anna= bo=".split())
 
 
 def test_keys_of_a_live_target_remain_if_they_dont_match_or_were_created_again(shop):

@@ -25,6 +25,8 @@ class Inspection:
         self._request, self._earlier = request, earlier
         self._requested = simulation.now
         self._ends = topics.list_target_ends()
+        logs = simulation.kafka.topics[topics.source].partitions
+        self._cut_between_segments = {log.index for log in logs if log.segment_starts[0] == log.start}
 
     def list_written(self):
         """The records of the source that the target has got since the request."""
@@ -74,7 +76,7 @@ class Inspection:
             if original.number in copied:
                 yield "expired", original
             elif was_deleted:
-                yield DELETED_BY_CLIENT if self._looks_like_expiry(removal) else "deleted", original
+                yield DELETED_BY_CLIENT if self._looks_like_expiry(original, removal) else "deleted", original
             else:
                 yield "undated" if original.record.timestamp == NO_TIMESTAMP else "skipped", original
 
@@ -86,10 +88,10 @@ class Inspection:
     def _is_past_retention(self, time):
         return self._simulation.now - time > self._read_source_retention()
 
-    def _looks_like_expiry(self, removal):
+    def _looks_like_expiry(self, original, removal):
         """Whether a client has left the log as the expiry of records from before the range would have."""
         is_possible = self._read_source_retention() < math.inf and not self._is_past_retention(self._request.since)
-        return removal.cause == "DeleteRecords" and is_possible
+        return removal.cause == "DeleteRecords" and is_possible and original.partition in self._cut_between_segments
 
     def _find_revived(self, entries):
         """The tombstones of the range without which a compacted target keeps a deleted key."""

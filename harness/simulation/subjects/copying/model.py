@@ -274,6 +274,8 @@ def _list_target_risks(spec, span, situation):
         yield "KeysSplit", False
     elif partitioning == "Preserve" and len(target.partitions) != len(logs):
         yield "KeysSplit", any(record.key for record in records)
+    if tombstones.are_kept(spec, target) and tombstones.may_miss_copies(spec):
+        yield "TombstonesMissing", False  # only if the plan starts after offset 0, as a changed spec's may
     if spec.get("ordering", "Refuse") == "Refuse":
         number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, None)
         there = target.partitions[number] if number in range(len(target.partitions)) else []
@@ -361,14 +363,14 @@ def _find_needless_tombstones(spec, span, by_key, to_write, target, prediction):
         number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, tombstone.key)
         before = [one for one in to_write if one.offset < tombstone.offset and one not in needless]
         is_written = any(one.key == tombstone.key for one in before)
-        is_needed = is_written or tombstones.deletes_match(select, tombstone, target.partitions[number])
+        is_needed = is_written or tombstones.deletes_match(spec, tombstone, target.partitions[number])
         if not is_needed:
             needless.append(tombstone)
         if "value" in select and select["value"].get("onError", "Fail") == "Fail":
             # If the spec is changed, the copies of the earlier spec count as those of another producer.
             changes = spec.get("headers", {})
             copies = [one._replace(headers=copy_rules.change_headers(one.headers, changes)) for one in before]
-            is_needed_later = tombstones.deletes_match(select, tombstone, [*target.partitions[number], *copies])
+            is_needed_later = tombstones.deletes_match(spec, tombstone, [*target.partitions[number], *copies])
             prediction.is_ambiguous |= is_needed != is_needed_later
     return needless
 

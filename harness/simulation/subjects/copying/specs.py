@@ -71,6 +71,8 @@ class SpecDrawer:
         for odds, changes in ((0.25, {"parallelism": 2}), (0.08, {"dryRun": True})):
             if chance.random() < odds:
                 self._spec |= changes
+        if "TombstonesMissing" in self._predict(self._spec).doubts:  # the model knows which ones are left out
+            self._spec |= {"accept": [*self._spec.get("accept", ()), "TombstonesMissing"]}
         careless = merge_patch(self._spec, self._draw_careless_change()) if chance.random() < 0.15 else self._spec
         return self._spec if self._predict(careless).is_ambiguous else careless
 

@@ -27,9 +27,24 @@ def depends_on_key(select, record):
     return is_tombstone and is_matched(by_key, record) and not is_matched(select, record)
 
 
-def deletes_match(select, tombstone, in_target):
+def deletes_match(spec, tombstone, in_target):
     """Whether the last record of the tombstone's key is a value that matches the filter, and isn't newer."""
+    select, renamed = spec.get("select", {}), spec.get("headers", {}).get("rename", {})
+    if "headers" in select:
+        select = select | {
+            "headers": [one | {"name": renamed.get(one["name"], one["name"])} for one in select["headers"]]
+        }
     last = next((record for record in reversed(in_target) if record.key == tombstone.key), None)
     if last is None or last.value is None or "offset" in select.get("value", {}).get("cel", ""):
         return False
-    return last.timestamp <= tombstone.timestamp and is_matched(select, last)
+    is_target_older = spec.get("ordering", "Refuse") == "Refuse" and "skipPresent" not in spec
+    return (is_target_older or last.timestamp <= tombstone.timestamp) and is_matched(select, last)
+
+
+def may_miss_copies(spec):
+    """Whether the filter reads something that the copies don't have."""
+    select, changes = spec.get("select", {}), spec.get("headers", {})
+    cel, dropped = select.get("value", {}).get("cel", ""), changes.get("drop", ())
+    reads_removed = "headers" in cel and any(name in cel for name in (*dropped, *changes.get("rename", ())))
+    is_dropped = any(rule["name"] in dropped for rule in select.get("headers", ()))
+    return is_dropped or reads_removed or bool(re.search("offset|partition", cel))

@@ -217,21 +217,15 @@ async def test_a_gap_outside_of_the_range_does_no_harm(world, archive):
     assert WarningCode.ARCHIVE_GAPS not in codes_of(await plan(world, **read_from(start=days_ago(96))))
 
 
-async def test_a_range_by_time_is_read_up_to_a_gap_that_follows_later_records(world, archive):
+@pytest.mark.parametrize("on_expired", ["Fail", "Skip"])
+async def test_late_records_are_also_looked_for_behind_a_gap_that_follows_later_records(world, archive, on_expired):
     await make_gap(world, archive)
 
-    frozen = await plan(world, **read_from(end=days_ago(99, -120)))
-
-    assert [(p["end"], p.get("unreadFrom")) for p in frozen["partitions"]] == [(100, None), (30, 30), (100, None)]
-    assert WarningCode.LATE_RECORDS_UNREAD in codes_of(frozen)
-
-
-async def test_with_skip_late_records_are_also_looked_for_behind_a_gap(world, archive):
-    await make_gap(world, archive)
-
-    frozen = await plan(world, **read_from(end=days_ago(99, -120), onExpired="Skip"))
+    frozen = await plan(world, **read_from(end=days_ago(99, -120), onExpired=on_expired))
 
     assert list_ranges(frozen) == {(0, 100)}
+    assert frozen["gaps"] == {"1": "30-39"}
+    assert WarningCode.ARCHIVE_GAPS not in codes_of(frozen)
 
 
 async def test_a_gap_that_no_later_record_precedes_refuses_a_range_by_time(world, archive):

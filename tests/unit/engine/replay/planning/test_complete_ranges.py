@@ -2,6 +2,8 @@
 
 from datetime import timedelta
 
+import pytest
+
 from harness.simulation.kafka import NewRecord
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of
@@ -25,6 +27,7 @@ def write_old_and_new_batch(world):
 async def test_a_quiet_topic_whose_older_records_have_expired_is_copied(world):
     write_old_and_new_batch(world)
     world.kafka.topics["source"].partitions[0].move_start(10, "retention")
+    world.kafka.topics["source"].partitions[0].drop_segments()
     world.job.apply(**read(**{"from": {"ago": "3d"}}))
 
     await world.job.reconcile()
@@ -37,6 +40,7 @@ async def test_raising_the_retention_of_a_busy_topic_does_not_hide_the_records_t
     for days in (10, 6, 1):
         write_records(world, 100, world.now - timedelta(days=days), partitions=[0])
     world.kafka.topics["source"].partitions[0].move_start(100, "retention")
+    world.kafka.topics["source"].partitions[0].drop_segments()
     world.kafka.set_config("source", {"retention.ms": str(30 * 86_400_000)})
     world.job.apply(**read(**{"from": {"ago": "20d"}}))
 
@@ -54,6 +58,33 @@ async def test_a_batch_of_the_range_that_a_client_has_cut_refuses_the_copy(world
     await world.job.reconcile()
 
     assert "spec.accept: [StartDeleted]" in world.job.message()
+
+
+@pytest.mark.parametrize("offset", [20, 30], ids=["between two batches", "all records"])
+async def test_records_of_the_range_that_a_client_has_deleted_from_a_quiet_topic_refuse_the_copy(world, offset):
+    world.kafka.rolls_every_batch = False
+    write_old_and_new_batch(world)
+    write_records(world, 10, world.now - timedelta(minutes=5), partitions=[0])
+    world.kafka.delete_records("source", 0, offset)
+    world.job.apply(**read(**{"from": {"ago": "3d"}}))
+
+    await world.job.reconcile()
+
+    assert "spec.accept: [StartDeleted]" in world.job.message()
+
+
+async def test_a_new_leader_whose_first_segment_begins_before_the_log_start_refuses_nothing(world, monkeypatch):
+    write_old_and_new_batch(world)
+    log = world.kafka.topics["source"].partitions[0]
+    log.move_start(10, "retention")
+    log.drop_segments()
+    log.replicas = log.isr = sorted(world.kafka.brokers)
+    monkeypatch.setattr(log, "measure_replica", lambda node: log.size + (500 if node == log.leader else 0))
+    world.job.apply(**read(**{"from": {"ago": "3d"}}))
+
+    await world.job.reconcile()
+
+    assert WarningCode.OLDER_RECORDS_EXPIRED in codes_of(world.job.status)
 
 
 async def test_a_deleted_start_that_an_earlier_spec_has_copied_refuses_nothing(world):

@@ -80,6 +80,8 @@ def test_a_start_before_the_retention_is_refused_with_the_time_from_which_the_ra
         pytest.param({"config": WEEK | {"cleanup.policy": "compact"}}, id="retention doesn't apply"),
         pytest.param({"config": WEEK | {"retention.bytes": "1000000"}}, id="a size limit"),
         pytest.param({"partition": replace(TRIMMED, has_lost_start=True)}, id="a batch that was cut"),
+        pytest.param({"partition": replace(TRIMMED, has_cut_segment=True)}, id="a segment that was cut"),
+        pytest.param({"source_expired_ms": round_to_ms(NOW) - DAY_MS}, id="a retention that was raised"),
         pytest.param({"partition": replace(TRIMMED, halfway=500)}, id="too busy to have been silent for days"),
         pytest.param({"archive_with_deleted": "Archive kafka/main"}, id="an archive has the records"),
         pytest.param({"source_keep_ms": DAY_MS}, id="consumed records are deleted"),
@@ -96,6 +98,14 @@ def test_a_start_within_the_retention_is_refused_if_something_else_may_have_dele
     [
         pytest.param({"config": WEEK | {"retention.bytes": str(10**10)}}, id="a size limit that can't be reached"),
         pytest.param({"config": WEEK | {"retention.ms": "-1"}, "source_keep_ms": 4 * DAY_MS}, id="untilConsumedBy"),
+        pytest.param(
+            {"partition": replace(TRIMMED, has_cut_segment=True), "source_keep_ms": 4 * DAY_MS},
+            id="a segment that Sluice has cut",
+        ),
+        pytest.param(
+            {"config": WEEK | {"retention.ms": "-1"}, "source_expired_ms": round_to_ms(NOW) - 4 * DAY_MS},
+            id="an earlier retention",
+        ),
     ],
 )
 def test_a_limit_that_cannot_have_reached_the_range_refuses_nothing(cause):
