@@ -8,6 +8,7 @@ A year has over three million commits, so a first pass generates only the object
 in SeaweedFS. Each measured pass is a new process, with a new reconciler and an empty cache. Two different hours are
 planned, each with the bucket's own latency and with `LATENCY_SECONDS` more. The current code and the previous release
 then take turns planning the older hour, without added latency, and their CPU times are compared.
+These plans set ``readToEnd: false``. ``to_end`` is the cost of the older hour's plan and first grant without that.
 """
 
 import asyncio
@@ -203,6 +204,8 @@ def measure_year(servers: ArchiveServers, partitions: int) -> dict[str, Any]:
                 cost = plan(CURRENT, replace(task, added_latency_s=latency))
                 plans.append({"days_ago": days_ago, "added_latency_s": latency, **cost})
         oldest = tasks[max(tasks)]
+        plan(CURRENT, replace(oldest, reads_to_end=True, announces_reads=True))
+        to_end = plan(CURRENT, replace(oldest, reads_to_end=True))
         plan(PREVIOUS, replace(oldest, announces_reads=True))
         comparison = compare_with_release(lambda code: plan(code, oldest))
-    return {"partitions": partitions, "plans": plans, "comparison": comparison.as_json()}
+    return {"partitions": partitions, "plans": plans, "to_end": to_end, "comparison": comparison.as_json()}

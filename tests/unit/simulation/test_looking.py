@@ -185,7 +185,7 @@ def test_a_user_that_may_only_write_gets_no_guessed_retention(tmp_path, has_obje
         user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
         simulation.apply("User", "shop", "writer", user)
         if has_object:
-            apply_topic(simulation, "daily", {"partitions": 1})
+            apply_topic(simulation, "daily", {"partitions": 1, "config": {}})
         else:
             simulation.kafka.create_topic("daily", 1, {"retention.ms": "86400000"})
         simulation.wait(8)
