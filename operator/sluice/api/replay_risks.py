@@ -16,6 +16,7 @@ class Risk(StrEnum):
     COPIED_BEFORE = "CopiedBefore"
     COPIED_BEFORE_RESTORE = "CopiedBeforeRestore"
     UNKNOWN_COPIES = "UnknownCopies"
+    WAITING_AGAIN = "WaitingAgain"
     FIELDS_DROPPED = "FieldsDropped"
     VALUES_UNCONVERTED = "ValuesUnconverted"
     SCHEMA_IDS_UNCHANGED = "SchemaIdsUnchanged"

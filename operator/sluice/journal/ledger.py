@@ -128,8 +128,8 @@ class LedgerEntry:
     group_topics: tuple[str, ...] = ()
     """The topics of a dismissal's ConsumerGroup at planning. They take the place of a Redrive's origins."""
     handled: RangesByPartition = field(default_factory=dict, hash=False)
-    """The dead letters that a Redrive with filters or times has handled until it ended or stopped, or that a dismissal
-    has chosen. In a missing partition they are unknown."""
+    """The dead letters that a Redrive has handled until it ended or stopped, or that a dismissal has chosen. Releases
+    up to 0.6.0 store them only with filters or times, and include those that couldn't be sent."""
     carried: CarriedStart | None = field(default=None, hash=False)
     """The first waiting dead letters after the last restore, for a Redrive or a dismissal that is ``restored``."""
     filter: FilterSummary | None = None
@@ -139,6 +139,11 @@ class LedgerEntry:
     def origins(self) -> frozenset[str]:
         """The topics whose dead letters a Redrive or a dismissal is about."""
         return list_origins(self.plan, self.group_topics)
+
+    @property
+    def hides_unroutable(self) -> bool:
+        """Whether a release up to 0.6.0 has skipped unroutable dead letters, and may have counted them as handled."""
+        return self.filter is None and self.counts.unroutable > 0
 
     @property
     def record_key(self) -> str:

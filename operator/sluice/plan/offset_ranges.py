@@ -126,12 +126,12 @@ def count_ranges(offsets: RangesByPartition) -> int:
     return sum(len(some.ranges) for some in offsets.values())
 
 
-def limit_ranges(offsets: RangesByPartition) -> dict[int, OffsetRanges]:
-    """As many whole partitions as fit into `MOST_RANGES`. Those with the most ranges are left out."""
+def limit_ranges(offsets: RangesByPartition, factor: int = 1) -> dict[int, OffsetRanges]:
+    """As many whole partitions as fit into ``factor`` times `MOST_RANGES`. Those with the most ranges are left out."""
     kept = {}
     total = 0
     for number in sorted(offsets, key=lambda number: (len(offsets[number].ranges), number)):
         total += len(offsets[number].ranges)
-        if total <= MOST_RANGES:
+        if total <= factor * MOST_RANGES:
             kept[number] = offsets[number]
     return kept

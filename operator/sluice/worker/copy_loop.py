@@ -34,7 +34,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import Assignment
 from sluice.worker.deduplication_scans import ScanCallbacks
-from sluice.worker.errors import GaveUpError, RangeLostError
+from sluice.worker.errors import GaveUpError, RangeLostError, TooScatteredError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.pace.records_and_bytes_limiter import PORTION_SECONDS
 from sluice.worker.partition import Outbox, PartitionCopy, next_due
@@ -140,9 +140,9 @@ class Session:
         self._seen_keys = seen_keys
         self._pointers = pointers
         self._spans = spans
-        # An error of the fetching task. A lost range is kept apart, because fetched records are committed first.
+        # An error of the fetching task. An early end is kept apart, because fetched records are committed first.
         self._error: Exception | None = None
-        self._lost: RangeLostError | None = None
+        self._lost: RangeLostError | TooScatteredError | None = None
         # Monotonic times: the last progress, the start of the open transaction (None if there is none), and the last
         # commit of all positions.
         self._moved = time.monotonic()
@@ -429,7 +429,7 @@ class Session:
     def _note_fetching_ended(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or (error := task.exception()) is None:
             return
-        if isinstance(error, RangeLostError):
+        if isinstance(error, RangeLostError | TooScatteredError):
             self._lost = error
         else:
             self._error = error if isinstance(error, Exception) else DoubtError(repr(error))

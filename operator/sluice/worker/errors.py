@@ -52,6 +52,10 @@ class RangeLostError(ReplayError):
     """Part of the frozen range is gone from the source."""
 
 
+class TooScatteredError(RefusedError):
+    """A Redrive stops early, because it can't record the offsets of further dead letters."""
+
+
 class GaveUpError(ReplayError):
     """The worker gives up because it made no progress for too long."""
 

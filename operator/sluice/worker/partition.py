@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sluice.kafka.records.batch import max_timestamp
 from sluice.kafka.replay_positions import Position
-from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts, PartitionOwner
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
@@ -19,6 +18,7 @@ from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import TopicRoute
 from sluice.worker.pace.original_timing import EventClock, Rhythm
 from sluice.worker.selection.pass_through_or_repack import Follow, PartitionSelection
+from sluice.worker.selection.recording_limit import RecordingLimit
 from sluice.worker.selection.selected_batches import OutputBatch
 
 if TYPE_CHECKING:
@@ -126,7 +126,9 @@ class PartitionCopy(Outbox):
     map_offsets: Callable[[Sequence[int], int], None] | None = None
     """Receives the source offsets of each written batch, and its offset in the target, before ``in_target`` moves."""
     handled: HandledOffsets | None = None
-    """The offsets that a Redrive has handled. None in other replays, and once they are unknown or too scattered."""
+    """The offsets that a Redrive has handled. None in other replays, and if an earlier release didn't record them."""
+    recording: RecordingLimit | None = None
+    """Keeps ``handled`` small enough to be committed."""
 
     @property
     def end(self) -> int:
@@ -149,7 +151,12 @@ class PartitionCopy(Outbox):
     @property
     def wants_data(self) -> bool:
         """Whether there is more to fetch."""
-        return self.fetch_offset < self.end
+        return self.fetch_offset < self.end and not self.is_too_scattered
+
+    @property
+    def is_too_scattered(self) -> bool:
+        """Whether a Redrive has to stop after the queued batches, because it can't record more offsets."""
+        return self.recording is not None and self.recording.is_reached
 
     def queue_batch(self, batch: OutputBatch) -> int:
         """Queue a selected batch, and return the number of bytes that this adds to the buffer.
@@ -187,8 +194,7 @@ class PartitionCopy(Outbox):
         """Add a passed batch to the counts, and queue its dead letters, which belong in the same transaction."""
         self.counts += batch.counts()
         if self.handled is not None:
-            passed = OffsetRanges.between(self.handled.until, batch.next_offset)
-            self.handled = self.handled.add(passed - batch.passed_over, batch.next_offset)
+            self.handled = self.handled.advance(batch.next_offset, batch.passed_over)
         if self.dead is not None and batch.letters:
             self.dead.queue.extend(OutputBatch(letter.view, letter.records, 0) for letter in batch.letters)
             self.dead.queued_bytes += sum(len(letter.view) for letter in batch.letters)

@@ -15,7 +15,7 @@ from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
-from sluice.worker.errors import RangeLostError
+from sluice.worker.errors import RangeLostError, TooScatteredError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
@@ -32,6 +32,8 @@ _RECHECK_SECONDS: Final = 1.0
 _AHEAD_SECONDS: Final = 4.0
 """With a maximum rate, the time for which each partition's batches are queued. The rest of a fetch is split later,
 since split batches take many times the memory."""
+_LONG_GAP: Final = 1000
+"""Offsets of a gap that aren't worth fetching. One old dead letter may wait before millions that were sent."""
 
 
 class Feeder:
@@ -73,6 +75,7 @@ class Feeder:
         Raises:
             RangeLostError: the source's retention passed the position, and that isn't to be skipped; or the source lost
                 records that were copied.
+            TooScatteredError: a Redrive has queued all the dead letters that it can record.
             DoubtError: the source can't be read now.
         """
         groups = self._source.group(p.source for p in self._partitions.values() if p.wants_data)
@@ -83,6 +86,13 @@ class Feeder:
                 if not await self._queue_rests(list(self._rests)):
                     await self._await_room()
             raise
+        if stopped := next((p for p in self._partitions.values() if p.is_too_scattered), None):
+            raise TooScatteredError(
+                f"{stopped.source}: the Redrive stopped at offset {stopped.fetch_offset}, because it can't record more "
+                "separate ranges of sent dead letters. The others are still waiting",
+                advice="To send the rest, create the same Redrive with another name. If it accepts CopiedBefore, also "
+                "start its range at status.progress.positions",
+            )
 
     async def _feed(self, partitions: list[PartitionCopy]) -> None:
         """Fetch and queue batches until none of these partitions needs more data.
@@ -93,6 +103,8 @@ class Feeder:
         while unread := [p for p in partitions if p.wants_data]:
             if self._rests and await self._queue_rests(unread):
                 continue
+            if any(self._skip_long_gap(p) for p in unread if p not in self._rests):
+                continue
             turn = (turn + 1) % len(unread)
             wanted = [p for p in unread[turn:] + unread[:turn] if p not in self._rests and _needs_batches(p)]
             ready, share = self._choose_ready(wanted)
@@ -101,6 +113,16 @@ class Feeder:
                 await asyncio.sleep(0)
             else:
                 await self._await_room()
+
+    def _skip_long_gap(self, partition: PartitionCopy) -> bool:
+        """Move past a long gap without fetching it. Returns whether the partition was in one."""
+        following = partition.selection.gaps.skip(partition.fetch_offset)
+        if following - partition.fetch_offset < _LONG_GAP:
+            return False
+        partition.selection.epochs.skip(partition.fetch_offset)
+        partition.queue_batch(OutputBatch(NOTHING, 0, following))
+        self._on_data()
+        return True
 
     async def _await_room(self) -> None:
         with contextlib.suppress(TimeoutError):
@@ -167,7 +189,10 @@ class Feeder:
             raise _explain_replaced(partition.source, max(replaced.offset, start)) from None
 
     async def _queue(self, partition: PartitionCopy, selection: PartitionSelection, part: FetchedBatches) -> None:
-        batches = selection.output_batches(part.records, partition.fetch_offset, part.aborted, part.piped)
+        if partition.recording is None:
+            batches = selection.output_batches(part.records, partition.fetch_offset, part.aborted, part.piped)
+        else:
+            batches = partition.recording.select(selection, part.records, partition.fetch_offset, part.aborted)
         if not await self._queue_batches(partition, batches):
             self._rests[partition] = batches, len(part.records)
             self.queued_bytes += len(part.records)

@@ -10,7 +10,7 @@ from sluice.kafka.replay_positions import Position
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.records.key_partitioning import KeyPlacement
-from sluice.plan.replay.position.handled_offsets import resume_handled
+from sluice.plan.replay.position.handled_offsets import resume_handled, share_ranges
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import Assignment, Slice
@@ -19,6 +19,7 @@ from sluice.worker.pace.original_timing import EventClock
 from sluice.worker.pace.records_and_bytes_limiter import MaximumRate
 from sluice.worker.partition import BatchDestination, DeadLetterOutbox, PartitionCopy
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
+from sluice.worker.selection.recording_limit import RecordingLimit
 from sluice.worker.selection.target_partition_choice import KeyRouting, Routing
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ class Shard:
         self._destinations: dict[BatchDestination, BatchDestination] = {}
         """One object for each, since with routing by key every source partition lists every target partition."""
         self._slices = [s for s in assignment.slices if s.shard == number]
+        self._offsets = sum(s.end - s.start for s in assignment.slices)
         # Plans of earlier releases have no epochs.
         self._epochs = dict(zip(assignment.slices, assignment.leader_epochs, strict=False))
         self._bookmarks = dict(zip(assignment.slices, assignment.bookmarks, strict=False))
@@ -119,10 +121,8 @@ class Shard:
             raise BadPlanError(
                 f"{source} can have at most {MOST_BOOKMARKS} bookmarks, and only with one target partition"
             )
-        # With latestPerKey, the older dead letters of a key are left out. If the latest one stopped waiting, the next
-        # Redrive would send only those, and leave an old value as the key's last one.
-        records_handled = self._assignment.redrive is not None and not rules.latest_per_key
-        handled = resume_handled(position.handled, slice_.start, position.offset) if records_handled else None
+        handled = resume_handled(position.handled, slice_.start, position.offset) if self._assignment.redrive else None
+        most_ranges = share_ranges(slice_.end - slice_.start, self._offsets, len(self._assignment.slices))
         return PartitionCopy(
             route=route,
             source=source,
@@ -160,6 +160,7 @@ class Shard:
             note=position.note,
             reported_note=position.note,
             handled=handled,
+            recording=None if handled is None else RecordingLimit(handled, most_ranges),
         )
 
     def _dead_letter_outbox(self, source: TopicPartition) -> DeadLetterOutbox | None:

@@ -234,7 +234,7 @@ class DeadLettersStep(GroupStep):
             reasons=reasons or None,
             report=await _answer(scan, group, before, waiting, topic, left if reasons else None),
         )
-        note = dead_letters.describe_notes(why_unread, progress.skipper)
+        note = dead_letters.describe_notes(why_unread)
         other_groups = sorted(set(topics.group_ids.get(topic.name, ())) - {group_id(group)})
         note += dead_letters.describe_sharing(topic.name, other_groups)
         within = self._assess_limits(

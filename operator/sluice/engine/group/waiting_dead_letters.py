@@ -18,13 +18,11 @@ from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource, Wai
 class RedriveProgress:
     """The offsets before which no dead letter of a topic waits, and the Redrives and dismissals that took them.
 
-    ``skipper`` is the last Redrive that passed over dead letters which it couldn't route. ``gaps`` are the offsets
-    after ``reached`` that don't wait either.
+    ``gaps`` are the offsets after ``reached`` that don't wait either.
     """
 
     reached: Offsets
     takers: Sequence[str]
-    skipper: str | None = None
     gaps: RangesByPartition = field(default_factory=dict)
 
 
@@ -70,6 +68,6 @@ class RedriveProgressReader:
                 is_final = is_final and run.is_final_in_ledger
                 # Dead letters wait until their Redrive has ended, so that the status doesn't change with each scan.
                 start.add(replace(run.earlier, copied={}) if run.earlier.open else run.earlier)
-        progress = RedriveProgress(start.find_reached(), start.list_takers(), start.find_skipper(), start.find_gaps())
+        progress = RedriveProgress(start.find_reached(), start.list_takers(), start.find_gaps())
         self._known = (question, progress) if is_final else None
         return progress

@@ -55,7 +55,7 @@ from sluice.plan.replay.planning.delivery import explain_missing_confirmation
 from sluice.plan.replay.planning.frozen_plan import empty_plan, refuse_risks
 from sluice.plan.replay.planning.missing_estimate import needs_estimate
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
-from sluice.plan.replay.planning.redrive import is_redrive_from_waiting, source_topic, starts_at_first_waiting
+from sluice.plan.replay.planning.redrive import source_topic, starts_at_first_waiting
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.recreated_topics import name_sources
@@ -115,7 +115,7 @@ class ReplayPlanner:
 
     async def plan(self, job: ReplayJob, current: ReplayPass) -> ReplayReport:
         """Freeze a plan in the ledger, or refuse the replay."""
-        if not is_redrive_from_waiting(job.spec):
+        if job.spec.mode is not Mode.REDRIVE:
             return await self._plan(job, current)
         async with self._turns.setdefault(job.spec.source.topic, asyncio.Lock()):
             return await self._plan(job, current)

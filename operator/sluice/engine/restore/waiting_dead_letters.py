@@ -9,7 +9,6 @@ from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_ranges import OffsetRanges
-from sluice.plan.replay.handled_dead_letters import has_passed_over
 from sluice.plan.replay.planning.earlier_replays import CarriedStart
 from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.restore.frozen_plan import RestorePlan
@@ -61,12 +60,11 @@ def list_possibly_handled(entry: LedgerEntry) -> dict[int, OffsetRanges]:
     stops = entry.positions or entry.stopped_at
     if entry.restored or not (stops or entry.state is LedgerState.COMPLETED):
         return planned
-    if entry.counts.unroutable and not entry.counts.records:  # these dead letters never stopped waiting
+    if entry.hides_unroutable and not entry.counts.records:  # these dead letters never stopped waiting
         return {}
-    recorded = entry.handled if has_passed_over(entry.plan, entry.counts.filtered) else {}
     handled = {}
     for index, part in enumerate(entry.plan.partitions):
-        offsets = recorded.get(part.partition, planned[part.partition])
+        offsets = planned[part.partition] & entry.handled.get(part.partition, planned[part.partition])
         handled[part.partition] = offsets.within(part.start, stops[index] if stops else part.end)
     return handled
 
@@ -87,7 +85,7 @@ def warn_of_restored_dead_letters(
 
 def describe_handled(entry: LedgerEntry, ends: Mapping[int, int], carried: CarriedStart) -> HandledDeadLetters:
     """Describe a Redrive or a dismissal whose dead letters are before ``ends``."""
-    return HandledDeadLetters(entry.origins, not entry.counts.unroutable, ends, carried)
+    return HandledDeadLetters(entry.origins, not entry.hides_unroutable, ends, carried)
 
 
 def list_topics_waiting_again(current: RestorePass, replays: Mapping[str, Sequence[HandledDeadLetters]]) -> list[str]:

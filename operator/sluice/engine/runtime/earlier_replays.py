@@ -104,8 +104,8 @@ async def read_progress(
         counts = await compute_on_plan(entry.plan, sum, partition_counts, NOTHING)
         handled = collect_handled(entry.plan, {place: committed[partition] for place, partition in places.items()})
     is_open = is_started and (is_own or _has_open_object(context, entry))
-    earlier = replace(_describe_replay(known, copied, is_open=is_open), counts=counts, handled=handled)
-    return EarlierRun(entry, earlier, committed, places)
+    present = replace(known, entry=replace(entry, counts=counts, handled=handled))
+    return EarlierRun(entry, _describe_replay(present, copied, is_open=is_open), committed, places)
 
 
 def _find_progress_in_ledger(known: KnownReplay) -> dict[Place, int] | None:
@@ -143,6 +143,7 @@ def _describe_replay(known: KnownReplay, copied: Mapping[Place, int], *, is_open
         leader_epochs=entry.leader_epochs,
         group_topics=entry.group_topics,
         handled=entry.handled,
+        hides_unroutable=entry.hides_unroutable,
         restored=entry.restored,
         carried=entry.carried,
     )

@@ -164,14 +164,9 @@ def _describe_excess(field: str, limit: int) -> str:
     return f"more than {format_count(limit, 'dead letter')} arrived in an hour"
 
 
-def describe_notes(unshown: str | None, skipper: str | None) -> str:
-    """Sentences for the end of the condition: why no reasons are shown, and which Redrive has skipped dead letters."""
-    notes = ""
-    if skipper is not None:
-        notes += f". ReplayJob {skipper} skipped dead letters that it couldn't route, which don't count as waiting"
-    if unshown is not None:
-        notes += f". The failure reasons aren't shown: {unshown}"
-    return notes
+def describe_notes(unshown: str | None) -> str:
+    """A sentence for the end of the condition if no reasons are shown."""
+    return "" if unshown is None else f". The failure reasons aren't shown: {unshown}"
 
 
 def describe_sharing(topic: str, other_groups: Sequence[str]) -> str:

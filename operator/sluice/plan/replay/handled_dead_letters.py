@@ -1,15 +1,16 @@
-"""The dead letters that a Redrive with filters or times has handled, collected from its committed positions."""
+"""The dead letters that a Redrive has handled, collected from its committed positions."""
 
 from collections.abc import Mapping
 from typing import Protocol
 
+from sluice.api.choices import OnInvalid
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan
 from sluice.api.replay_progress import ReplayProgress
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition, limit_ranges
-from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.position.handled_offsets import HandledOffsets, resume_handled
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.text import name_items
+from sluice.plan.text import format_count, name_items
 
 
 class RedrivePosition(Protocol):
@@ -28,48 +29,50 @@ class RedrivePosition(Protocol):
         """The handled offsets, if the worker has committed them."""
 
 
-def has_passed_over(plan: ReplayPlan, filtered: int) -> bool:
-    """Whether a Redrive that has ``filtered`` so many records may have left waiting dead letters in its range."""
-    if not plan.destinations:
-        return False
-    return filtered > 0 or any(plan.has_times(part) for part in plan.partitions)
-
-
 def collect_handled(plan: ReplayPlan, positions: Mapping[Place, RedrivePosition]) -> dict[int, OffsetRanges]:
-    """The handled offsets of each partition for which they are known, as far as a ledger entry has room for them.
-
-    The result is empty unless the replay is a Redrive that `has_passed_over` dead letters. Otherwise the positions
-    alone show what was handled.
-    """
-    if not has_passed_over(plan, sum(position.counts.filtered for position in positions.values())):
-        return {}
-    gaps = read_gaps(plan)
+    """A Redrive's handled offsets in each partition for which they are known. They may include the plan's gaps."""
     handled = {}
-    for part in plan.partitions:
+    for part in plan.partitions if plan.destinations else ():
         position = positions.get(part.place)
-        offsets = None if position is None else _find_handled(plan, part, position)
+        offsets = None if position is None or part.start == part.end else _find_handled(plan, part, position)
         if offsets is not None:
-            # Workers count the gaps as handled, which saves room. But the gaps may still wait for another group.
-            handled[part.partition] = offsets - gaps.get(part.partition, NO_OFFSETS)
-    return limit_ranges(handled)
+            handled[part.partition] = offsets
+    return limit_ranges(handled, factor=2)  # only workers of release 0.6.0 commit so much more than `share_ranges`
 
 
 def _find_handled(plan: ReplayPlan, part: PartitionRange, position: RedrivePosition) -> OffsetRanges | None:
-    counts = position.counts
-    if not counts.filtered and not plan.has_times(part):
-        return OffsetRanges.between(part.start, position.offset)
     committed = resume_handled(position.handled, part.start, position.offset)
     if committed is not None:
         return committed.offsets.within(part.start, position.offset)
+    # A worker of an earlier release may have left only its counts.
+    counts = position.counts
+    if not counts.filtered and not plan.has_times(part):
+        return OffsetRanges.between(part.start, position.offset)
     has_selected_none = not counts.records and counts.left_out == counts.filtered
     return NO_OFFSETS if has_selected_none else None
 
 
 def list_unrecorded(plan: ReplayPlan, filtered: int, handled: RangesByPartition) -> list[int]:
-    """The partitions in which the dead letters that a Redrive has sent still count as waiting."""
-    if not has_passed_over(plan, filtered):
+    """The partitions in which a Redrive with filters or times has sent dead letters that still count as waiting."""
+    if not plan.destinations or not (filtered or any(map(plan.has_times, plan.partitions))):
         return []
     return [part.partition for part in plan.partitions if part.start < part.end and part.partition not in handled]
+
+
+def count_unsent(spec: ReplayJobSpec, measured: ReplayProgress | None) -> int:
+    """The dead letters that a Redrive has selected but couldn't send, and that therefore still wait."""
+    if spec.mode is not Mode.REDRIVE or measured is None:
+        return 0
+    skips_invalid = spec.validation is not None and spec.validation.on_invalid is OnInvalid.SKIP
+    return measured.exhausted + measured.unroutable + measured.unresolvable + (measured.invalid if skips_invalid else 0)
+
+
+def describe_unsent(count: int) -> str:
+    """The end of the result of a Redrive that couldn't send so many dead letters."""
+    return (
+        f"{format_count(count, 'dead letter', 'are')} still waiting: fix the cause and create another Redrive, or use "
+        "kubectl sluice group dismiss to give up dead letters"
+    )
 
 
 def describe_unrecorded(measured: ReplayProgress | None) -> str | None:
@@ -78,6 +81,6 @@ def describe_unrecorded(measured: ReplayProgress | None) -> str | None:
         return None
     where = name_items("partition", [str(number) for number in measured.unrecorded_partitions])
     return (
-        f"the dead letters that were sent from {where} still count as waiting, because Sluice couldn't record their "
-        "offsets, so the next Redrive would send them again"
+        f"the dead letters that were sent from {where} still count as waiting, because an earlier release didn't "
+        "record their offsets, so give them up with kubectl sluice group dismiss"
     )

@@ -18,7 +18,7 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.approval.approvers import describe_broken_glass
 from sluice.plan.replay.description.selection import list_filters
 from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
-from sluice.plan.replay.handled_dead_letters import describe_unrecorded
+from sluice.plan.replay.handled_dead_letters import count_unsent, describe_unrecorded, describe_unsent
 from sluice.plan.replay.planning.duplicate_warnings import describe_repeats
 from sluice.plan.replay.planning.range_warnings import (
     NOTHING,
@@ -31,13 +31,15 @@ from sluice.plan.replay.planning.redrive import (
     describe_sources,
     describe_targets,
     describe_written_targets,
-    is_redrive_from_waiting,
+    sends_only_waiting,
 )
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 from sluice.plan.replay.rewind.direction import is_open_ended_skip
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
 from sluice.plan.text import format_count, join_sentences, name_items
 from sluice.plan.times import format_rfc3339, format_time, to_utc
+from sluice.plan.warnings.stored_warnings import find_warnings
+from sluice.plan.warnings.warning_codes import WarningCode, list_texts
 from sluice.plan.workers.pods import WorkerProblem
 
 IDLE_SECONDS: Final = 60.0
@@ -240,7 +242,10 @@ def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress)
     goal, began = describe_written_targets(job.spec), _describe_break_glass(job)
     included = selects_unevaluated(job.spec)
     message = describe_outcome(goal, plan, measured, began, included=included, accepted=job.spec.accept or ())
-    report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, plan=plan, progress=measured)
+    event: EventType = "Normal"
+    if unsent := count_unsent(job.spec, measured):
+        message, event = f"{message}. {describe_unsent(unsent)}", "Warning"
+    report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, event, plan=plan, progress=measured)
     return replace(report, planned=describe_plan(job, plan))
 
 
@@ -341,7 +346,7 @@ def _describe_stop(job: ReplayJob, plan: ReplayPlan | None, measured: ReplayProg
 
 def _advise_new_run(job: ReplayJob, records: int) -> str:
     """The way to more records after a replay has ended for good; ``records`` is the number that it has written."""
-    if is_redrive_from_waiting(job.spec):
+    if sends_only_waiting(job.spec):
         advice = "To continue with the dead letters that are still waiting, create the same Redrive with another name"
         if (group := job.spec.source.dead_letters_of) is None:
             return advice
@@ -416,6 +421,7 @@ def _describe_excluded(plan: ReplayPlan, measured: ReplayProgress, included: boo
         yield f"{format_count(count, 'dead letter', 'were')} already covered by a later one for the same record"
     elif count:
         yield f"{format_count(count, 'record', 'were')} already in the target"
+    yield from list_texts(find_warnings(plan, WarningCode.DEAD_LETTERS_LEFT_OUT))
 
 
 def _describe_shortfalls(measured: ReplayProgress, included: bool) -> Iterator[str]:

@@ -71,7 +71,7 @@ class WaitingAtPoint:
 class HandledDeadLetters(NamedTuple):
     """A Redrive or a dismissal that has handled dead letters before ``ends``, with the first waiting offsets.
 
-    It ``is_for_all`` groups of the topic unless it has skipped unroutable dead letters.
+    It ``is_for_all`` groups of the topic unless its ledger entry ``hides_unroutable`` dead letters.
     """
 
     origins: frozenset[str]

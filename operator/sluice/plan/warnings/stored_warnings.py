@@ -38,7 +38,6 @@ _RELEASED_PATTERNS: Final = (
     (WarningCode.COPIED_BEFORE, r": this replay copies them again$"),
     (WarningCode.COPIED_UNLESS_PRESENT, r": this replay copies them again, except"),
     (WarningCode.UNKNOWN_COPIES, r"^some of these records may already be in "),
-    (WarningCode.UNROUTABLE_BEFORE_START, r"dead letters before the start weren't sent"),
     (WarningCode.DEAD_LETTERS_TAKEN, r"^the dead letters were taken by "),
     (WarningCode.SENT_ELSEWHERE, r"^this Redrive sends the dead letters "),
     (WarningCode.RECORDS_SKIPPED, r"^the group skips up to |offsets will never be consumed"),

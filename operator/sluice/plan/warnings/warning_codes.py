@@ -61,7 +61,7 @@ class WarningCode(StrEnum):
     OTHER_TOPIC_UNREAD = "OtherTopicUnread", Weight.LOSS
     OTHER_TOPIC_LEFT_OUT = "OtherTopicLeftOut", Weight.LOSS
     PURGED_RECORDS = "PurgedRecords", Weight.LOSS
-    POINTERS_OUTDATED = "PointersOutdated", Weight.LOSS
+    POINTERS_OUTDATED = "PointersOutdated", Weight.NOTE
     TOMBSTONES_MISSING = "TombstonesMissing", Weight.HARM
     TOMBSTONES_MAY_BE_MISSING = "TombstonesMayBeMissing", Weight.HARM
     COPIED_BEFORE_RESTORE = "CopiedBeforeRestore", Weight.HARM
@@ -109,18 +109,17 @@ class WarningCode(StrEnum):
     REPEATS_POSSIBLE = "RepeatsPossible", Weight.HARM
     MORE_COPIES = "MoreCopies", Weight.HARM
     UNKNOWN_COPIES = "UnknownCopies", Weight.HARM
-    WAITING_ADVISED = "WaitingAdvised", Weight.HARM
     OTHER_EXPRESSION_RULES = "OtherExpressionRules", Weight.HARM
     CONTINUED_AFTER_SKIPS = "ContinuedAfterSkips", Weight.LOSS
     CONTINUED = "Continued", Weight.NOTE
 
     # Redrives.
-    UNROUTABLE_BEFORE_START = "UnroutableBeforeStart", Weight.LOSS
-    KEYS_UNROUTABLE = "KeysUnroutable", Weight.LOSS
+    KEYS_UNROUTABLE = "KeysUnroutable", Weight.FAILURE
     SENT_ELSEWHERE = "SentElsewhere", Weight.LOSS
     SHARED_DEAD_LETTERS = "SharedDeadLetters", Weight.LOSS
     OTHER_GROUPS_RECEIVE = "OtherGroupsReceive", Weight.HARM
     WAITING_AGAIN = "WaitingAgain", Weight.HARM
+    DEAD_LETTERS_LEFT_OUT = "DeadLettersLeftOut", Weight.NOTE
     DEAD_LETTERS_TAKEN = "DeadLettersTaken", Weight.NOTE
     POSITIONS_NOT_WAITING = "PositionsNotWaiting", Weight.NOTE
 

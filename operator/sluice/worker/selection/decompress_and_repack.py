@@ -43,6 +43,7 @@ class _Opened(NamedTuple):
     fetched: RecordColumns
     columns: RecordColumns
     in_range: Mask
+    selected: Mask
     sifted: SiftedRecords
     problems: Sequence[ProblemCount]
 
@@ -119,7 +120,7 @@ class BatchOpener:
         # These are dead letters whose original record is gone. They are passed on, so that routing counts them.
         if nowhere is not None:
             sifted = replace(sifted, wanted=sifted.wanted | nowhere)
-        opened = _Opened(batches, fetched, columns, in_range, sifted, problems)
+        opened = _Opened(batches, fetched, columns, in_range, selected, sifted, problems)
         if self.maximum_rate is None:
             return self._pack_opened(opened, position, following)
         offsets = columns.offsets[sifted.wanted].tolist()
@@ -140,7 +141,7 @@ class BatchOpener:
         counted in the batch that moves the position past it, so that the count is committed exactly once.
         """
         # `fetched` keeps the records as they were read, because invalid ones become dead letters in that form.
-        batches, fetched, columns, in_range, sifted, expression_problems = opened
+        batches, fetched, columns, in_range, _, sifted, expression_problems = opened
         wanted = sifted.wanted
         invalid: Wrong = ()  # each invalid record's index and violation, in the order of the offsets
         try:
@@ -172,7 +173,7 @@ class BatchOpener:
             totals = _count_routed(routed, left_out_before, following)
             totals.problems = _sum_between(expression_problems, position, following)
             if self.lists_passed_over:
-                totals.passed_over = self._list_passed_over(fetched.offsets, sifted, position, following)
+                totals.passed_over = self._list_passed_over(opened, routed.unsent, position, following)
             self._add_invalid(totals, fetched, [*invalid, *routed.wrong], batches.codec)
             routed_batches = self._pack_routed(routed, new_headers, batches.codec, self.routing)
             yield from _ending_together(routed_batches, position, totals)
@@ -189,14 +190,17 @@ class BatchOpener:
             self._add_invalid(output, fetched, invalid_in_output, batches.codec)
             yield output
 
-    def _list_passed_over(self, offsets: Ints, sifted: SiftedRecords, position: int, following: int) -> OffsetRanges:
-        """The offsets between the two positions whose records weren't selected by the rules and times.
+    def _list_passed_over(self, opened: _Opened, unsent: Sequence[int], position: int, following: int) -> OffsetRanges:
+        """The offsets between the two positions whose dead letters weren't selected, or have the indexes ``unsent``.
 
         A range continues up to the next record, so that transaction markers and gaps don't split it.
         """
+        offsets = opened.fetched.offsets
+        # With latestPerKey, a key's older dead letters must stop waiting too, or they would later follow its latest.
+        is_handled = opened.sifted.wanted | (opened.selected & (opened.columns.key_sizes >= 0))
+        is_handled[list(unsent)] = False
         between = (offsets >= position) & (offsets < following) & ~self.find_in_gaps(offsets)
-        is_passed_over = ~(sifted.wanted | sifted.superseded | sifted.present)[between]
-        changes = np.flatnonzero(np.diff(is_passed_over, prepend=False, append=False))
+        changes = np.flatnonzero(np.diff(~is_handled[between], prepend=False, append=False))
         bounds = np.append(offsets[between], following)[changes].tolist()
         return OffsetRanges.of(zip(bounds[::2], bounds[1::2], strict=True))
 

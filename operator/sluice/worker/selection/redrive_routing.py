@@ -83,6 +83,7 @@ class RedriveRouting:
         """``where`` names the partition in errors; ``asked`` is what values must be where they go."""
         self._rules = rules
         self._values = compile_validators(asked) if asked is not None else None
+        self._moves_invalid = asked is not None and asked.dead_letters is not None
         self._format = DeadLetterFormat(rules.format)
         self._where = where
         # A way leads from one origin topic to its target. The partitions of all targets are numbered in one sequence,
@@ -131,6 +132,9 @@ class RedriveRouting:
         if self.originals is not None:
             codecs = _leave_out_repeated(self.originals, columns, chosen, destinations)
         goes = destinations >= 0
+        is_unsent = ~goes & (destinations != UnroutedReason.REPEATED)
+        if self._moves_invalid:
+            is_unsent[wrong_numbers] = False
         counts = {reason: int(np.count_nonzero(destinations == reason)) for reason in UnroutedReason}
         return RoutedRecords(
             columns,
@@ -144,6 +148,7 @@ class RedriveRouting:
             codecs=codecs,
             samples=tuple(samples),
             wrong=[(place, why) for place, (_, why) in zip(chosen[wrong_numbers].tolist(), wrong, strict=True)],
+            unsent=chosen[is_unsent].tolist(),
         )
 
     def _sample_unrouted(

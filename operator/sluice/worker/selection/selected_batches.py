@@ -37,7 +37,7 @@ class OutputBatch:
 
     ``offsets``: the source offset of each of its records, if the selection ``lists_offsets``.
 
-    ``passed_over``: in a Redrive, the offsets on the way to ``next_offset`` that its filters or times didn't select.
+    ``passed_over``: in a Redrive, the offsets on the way to ``next_offset`` whose dead letters still wait.
     """
 
     view: memoryview

@@ -34,6 +34,8 @@ class RoutedRecords:
     codecs: Ints | None = None
     samples: tuple[InvalidSample, ...] = ()
     wrong: Sequence[tuple[int, Violation]] = ()
+    unsent: Sequence[int] = ()
+    """Indexes of the dead letters that still wait, although they were chosen."""
 
 
 class Routing(Protocol):

@@ -13,11 +13,12 @@ import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
+from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
-from sluice.api.replay import Ordering
+from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of, positions_of
 from sluice.engine.replay.planning.repeats import warn_of_other_copies
@@ -34,7 +35,7 @@ from sluice.journal.ledger import LedgerEntry, LedgerState, UnreadableEntry
 from sluice.journal.replay_positions import hand_over_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition
+from sluice.plan.offset_ranges import RangesByPartition
 from sluice.plan.replay.ledger_key import make_twin, run_name
 from sluice.plan.replay.parallelism_change import plan_unassignment
 from sluice.plan.replay.planning.changed_spec import (
@@ -55,14 +56,15 @@ from sluice.plan.replay.planning.earlier_replays import (
     ranges_from,
     target_ids,
 )
-from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans
+from sluice.plan.replay.planning.frozen_plan import PlanResult, plan_replay, topic_plans
 from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import starts_at_waiting
-from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
+from sluice.plan.replay.planning.redrive import sends_only_waiting
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource, WaitingStart
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.replay.planning.topics import written_topics
+from sluice.plan.replay.planning.waiting_range import keep_waiting
 from sluice.plan.replay.recreated_topics import (
     explain_renamed_marks,
     explain_stale_marks,
@@ -93,7 +95,9 @@ async def subtract_earlier_copies(
     if planned.plan is None:
         return planned
     own = hashes_of(job)
-    earlier = [run.earlier for run in await _find_earlier_runs(context, admin, job, planned.plan)]
+    # What earlier specs have sent no longer waits, and what they have passed over is still to be sent.
+    runs = [] if sends_only_waiting(job.spec) else await _find_earlier_runs(context, admin, job, planned.plan)
+    earlier = [run.earlier for run in runs]
     first = find_first_begun(own, earlier)
     # If an equivalent spec has begun before, its frozen range applies, which may overlap with further replays.
     if first is not None:
@@ -183,6 +187,8 @@ async def take_over_ranges(context: Context, admin: KafkaAdmin, job: ReplayJob, 
             await hand_over_positions(admin, context.fence, run_name(run.entry.key), given, written)
             has_fenced = True
     # Only now are their positions final, so they are read again.
+    if sends_only_waiting(job.spec):
+        return has_fenced and await check_still_waiting(context, admin, job, entry.plan) is not None
     if has_fenced:
         runs = await _find_earlier_runs(context, admin, job, entry.plan)
     earlier = [run.earlier for run in runs]
@@ -297,11 +303,6 @@ class RivalReplayError(WaitingError):
         )
 
 
-def require_no_rival(start: WaitingStart, ends: Mapping[int, int]) -> None:
-    """Raise `WaitingError` if another ReplayJob is to take some of the waiting dead letters before ``ends``."""
-    require_no_rival_among(start, start.find_waiting(ends))
-
-
 def require_no_rival_among(start: WaitingStart, offsets: RangesByPartition) -> None:
     """Raise `WaitingError` if another ReplayJob is to take some of the dead letters at these offsets."""
     rival = start.find_rival_among(offsets)
@@ -313,55 +314,57 @@ def _list_origins(job: ReplayJob) -> list[str]:
     return [route.origin for route in job.spec.redrive.topics]
 
 
-async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob, observed: PlanInput) -> PlanInput:
-    """Add to a Redrive's plan input the offsets up to which other Redrives have read the dead letters.
+async def plan_redrive(
+    context: Context, admin: KafkaAdmin, job: ReplayJob, observed: PlanInput, now: datetime
+) -> tuple[PlanResult, PlanInput]:
+    """Plan a Redrive of the dead letters in its range that wait. Also return the input with what the ledger adds.
 
     Raises:
         WaitingError: another Redrive is to send some of the dead letters, and may yet fail or be cancelled.
     """
-    waiting = {
-        number: partition
-        for number, partition in observed.partitions.items()
-        if starts_at_waiting(job.spec.source.range, number)
-    }
-    firsts = {number: partition.earliest for number, partition in waiting.items()}
-    ends = {number: partition.stable for number, partition in waiting.items()}
+    spec = job.spec
+    firsts = {number: partition.earliest for number, partition in observed.partitions.items()}
     start = await find_waiting_start(context, admin, job, observed.source.id, _list_origins(job), firsts)
-    require_no_rival(start, ends)
-    reached = start.find_reached()
-    gaps = start.find_gaps()
+    reached = {number: offset for number, offset in start.find_reached().items() if sends_only_waiting(spec, number)}
+    observed = await _add_first_waiting(admin, spec, observed, reached)
+    result = await asyncio.to_thread(plan_replay, spec, [observed], now)
+    if (requested := result.plan or result.refused_plan) is None:
+        return result, observed
+    plan = await asyncio.to_thread(keep_waiting, spec, requested, start)
+    require_no_rival_among(start, {n: offsets for n, offsets in list_planned_offsets(plan).items() if n in reached})
+    if not plan.offsets:
+        plan = add_warnings(plan, start.warn_of_takers({n: one.stable for n, one in observed.partitions.items()}))
+    return (replace(result, plan=plan) if result.plan else replace(result, refused_plan=plan)), observed
 
-    # Where other Redrives have read a part of a partition, its oldest waiting record is a later one.
-    partly_read = {
-        TopicPartition(observed.source.name, number): offset
-        for number, offset in reached.items()
-        if firsts[number] < offset < ends[number]
-    }
-    oldest_ms = {}
-    if partly_read:
-        batches = await admin.batch_times(partly_read)
-        oldest_ms = {place.partition: batch.timestamp_ms for place, batch in batches.items()}
 
+async def _add_first_waiting(
+    admin: KafkaAdmin, spec: ReplayJobSpec, observed: PlanInput, reached: Mapping[int, int]
+) -> PlanInput:
+    """Add the start ``Waiting``, and the time of the oldest dead letter where earlier ones no longer wait."""
     partitions = dict(observed.partitions)
-    for number, partition in waiting.items():
-        oldest = oldest_ms.get(number, partition.oldest_ms)
-        partitions[number] = replace(
-            partition, redriven=reached[number], oldest_ms=oldest, gaps=gaps.get(number, NO_OFFSETS)
-        )
-    return replace(observed, partitions=partitions, range_notes=tuple(start.warnings(ends)))
+    partly_read = {}
+    for number, offset in reached.items():
+        partition = partitions[number]
+        if (partition.from_time or partition.earliest) < offset < partition.stable and observed.archived is None:
+            partly_read[TopicPartition(observed.source.name, number)] = offset
+        if starts_at_waiting(spec.source.range, number):
+            partitions[number] = replace(partition, redriven=offset)
+    for place, batch in (await admin.batch_times(partly_read) if partly_read else {}).items():
+        partitions[place.partition] = replace(partitions[place.partition], oldest_ms=batch.timestamp_ms)
+    return replace(observed, partitions=partitions)
 
 
 async def check_still_waiting(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> str | None:
     """The reason not to start or continue a Redrive of waiting dead letters: another Redrive has taken some of them."""
-    if not is_redrive_from_waiting(job.spec):
+    if not sends_only_waiting(job.spec):
         return None
-    # Collect the range that this Redrive still has to send, in each partition that starts at the waiting dead letters.
+    # Collect the range that this Redrive still has to send, in each partition in which it sends only waiting ones.
     committed = await positions_of(admin, job)
     positions = {number: position.offset for (_, number), position in committed.items()}
     firsts = {}
     ends = {}
     for part in plan.partitions:
-        if not starts_at_waiting(job.spec.source.range, part.partition):
+        if not sends_only_waiting(job.spec, part.partition):
             continue
         ends[part.partition] = part.end
         first = positions.get(part.partition, part.start)

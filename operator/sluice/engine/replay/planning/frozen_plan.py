@@ -6,13 +6,13 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from sluice.api.objects import ReplayJob, cluster_key
-from sluice.api.replay import Ordering
+from sluice.api.replay import Mode, Ordering
 from sluice.api.replay_plan import ReplayPlan
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import explain_large_scan, find_archived_source, require_same_log
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.active_producers import has_new_writes
-from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
+from sluice.engine.replay.planning.changed_spec import plan_redrive, subtract_earlier_copies, take_over_ranges
 from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.expression_checks import warn_of_expressions
 from sluice.engine.replay.planning.observation import add_archive_with_deleted, known_snapshots, observe_replay
@@ -43,7 +43,6 @@ from sluice.plan.replay.planning.frozen_plan import (
     with_schemas_of,
 )
 from sluice.plan.replay.planning.plan_input import PlanInput
-from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
@@ -95,15 +94,16 @@ async def make_frozen_plan(
     """
     now = context.clock()
     observations = await _observe_sources(context, kafkas, job, notes, now, everywhere=everywhere)
-    if is_redrive_from_waiting(job.spec) and not whole_range:
-        observations = [await add_waiting_start(context, kafkas.target, job, source) for source in observations]
     schemas = tuple(source.schemas for source in observations)
     why = await refuse_previous_offsets(context, job, observations)
     if why is not None:
         return PlanWithSchemas(PlanResult(None, why), schemas)
 
     # ``whole`` is the plan for the entire range, and ``planned`` is the part of it that is still to be copied.
-    whole = await asyncio.to_thread(plan_replay, job.spec, observations, now)
+    if job.spec.mode is Mode.REDRIVE and not whole_range:
+        whole, observations[0] = await plan_redrive(context, kafkas.target, job, observations[0], now)
+    else:
+        whole = await asyncio.to_thread(plan_replay, job.spec, observations, now)
     problems = whole.refusal
     if whole.refused_plan is not None and not whole_range:
         # The refusal also lists the risks that only the comparison with other replays finds.

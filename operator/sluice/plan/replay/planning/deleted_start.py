@@ -120,9 +120,8 @@ def _warn(
     spec: ReplayJobSpec, observed: PlanInput, start: datetime | int, numbers: Sequence[int], complete_from: str | None
 ) -> ReplayWarning:
     warning = warn_of_deleted_start(start, _name_partitions(numbers), observed.archive_with_deleted)
-    if spec.mode is not Mode.COPY:
-        return warning
-    if start == 0 or spec.source.on_expired is OnExpired.SKIP or _has_own_rule(spec, observed):
+    wants_remaining = spec.mode is Mode.REDRIVE or start == 0 or spec.source.on_expired is OnExpired.SKIP
+    if wants_remaining or _has_own_rule(spec, observed):
         return warn_of_skipped_start(warning.text)
     return warn_of_incomplete_copy(warning.text, complete_from)
 
@@ -142,7 +141,7 @@ def warn_of_incomplete_copy(deleted: str, complete_from: str | None) -> str:
 
 @warning_sentence(WarningCode.DELETED_START_SKIPPED)
 def warn_of_skipped_start(deleted: str) -> str:
-    """A Copy is meant to begin with the records that remain; ``deleted`` is the sentence that says what is deleted."""
+    """A replay is meant to begin with the records that remain; ``deleted`` says what is deleted."""
     return deleted
 
 

@@ -1,6 +1,6 @@
 """A plan's warnings about records that other replays have copied to the same topic, or are copying now.
 
-`CopiedBefore`, `CopiedBeforeRestore` and `UnknownCopies` refuse a Copy. Repeats that its spec requests or guards
+`CopiedBefore`, `CopiedBeforeRestore` and `UnknownCopies` refuse a replay. Repeats that its spec requests or guards
 against, and those that Sluice can't prove, have other codes.
 """
 
@@ -25,7 +25,7 @@ from sluice.plan.replay.planning.earlier_replays import (
 from sluice.plan.replay.planning.filter_overlap import FilterOverlap
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.range_warnings import quote_first_warning
-from sluice.plan.replay.planning.redrive import describe_targets, is_redrive_from_waiting
+from sluice.plan.replay.planning.redrive import describe_targets
 from sluice.plan.text import format_count, name_items
 from sluice.plan.warnings.stored_warnings import find_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
@@ -104,7 +104,9 @@ class RepeatFinder:
         self, other: EarlierReplay, other_spec: ReplayJobSpec | None = None, facts: RepeatFacts = _NO_FACTS
     ) -> None:
         """Compare the plan with another replay; ``other_spec`` is known while its ReplayJob exists."""
-        if facts.filters is FilterOverlap.NONE:
+        # After a restore, `WaitingAgain` is the more exact warning.
+        waits_again = self._spec.mode is Mode.REDRIVE and other.restored and other.plan.destinations is not None
+        if facts.filters is FilterOverlap.NONE or waits_again:
             return
         if (shared := self._find_shared_offsets(other, other_spec, facts.emptied)) is not None:
             warning = self._warn(other, shared, facts)
@@ -124,8 +126,6 @@ class RepeatFinder:
         warnings = [warning for *_, warning in self._named]
         if more := self._count - len(warnings):
             warnings.append(warn_of_more_copies(more, target))
-        if warnings and spec.mode is Mode.REDRIVE and not is_redrive_from_waiting(spec):
-            warnings.append(advise_waiting_start())
         if self._unreadable:
             warnings.append(warn_of_unknown_copies(self._unreadable, target))
         return warnings
@@ -136,7 +136,7 @@ class RepeatFinder:
         # Workers search the target only when they begin, so they don't find what the other replay copies later.
         if spec.skip_present and facts.is_recognized and not (is_copy and shared.left):
             return warn_of_repeats_unless_present(shared, has_own_filter=_has_filter(spec))
-        if facts.filters is FilterOverlap.UNKNOWN:
+        if is_copy and facts.filters is FilterOverlap.UNKNOWN:
             return warn_of_possible_repeats(shared, is_requested=False)
         if is_copy and is_other_run(self._key, other.key):
             return warn_of_possible_repeats(shared, is_requested=True)
@@ -259,10 +259,10 @@ def warn_of_more_copies(count: int, target: str) -> str:
     return f"{format_count(count, 'more ReplayJob')} copied some of these offsets to {target}"
 
 
-@warning_sentence(WarningCode.WAITING_ADVISED)
-def advise_waiting_start() -> str:
-    """A Redrive could avoid its repeats."""
-    return "to skip the dead letters that earlier Redrives already sent, set spec.source.range.from.at to Waiting"
+@warning_sentence(WarningCode.COPIED_BEFORE)
+def warn_of_resent_dead_letters(count: int) -> str:
+    """A Redrive sends dead letters that no longer wait."""
+    return f"up to {format_count(count, 'dead letter')} in the range had already been sent or given up{_AGAIN}"
 
 
 @warning_sentence(WarningCode.UNKNOWN_COPIES)

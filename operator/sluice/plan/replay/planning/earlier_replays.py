@@ -145,7 +145,7 @@ class EarlierReplay:
         leader_epochs: of its partitions when its range was frozen, in the plan's order.
         from_waiting: its plan starts at the first dead letter that was waiting.
         group_topics: the topics of a dismissal's group.
-        handled: as in `LedgerEntry`, like ``restored`` and ``carried``.
+        handled: as in `LedgerEntry`, like ``hides_unroutable``, ``restored`` and ``carried``.
     """
 
     key: str
@@ -162,6 +162,7 @@ class EarlierReplay:
     from_waiting: bool = False
     group_topics: tuple[str, ...] = ()
     handled: RangesByPartition = field(default_factory=dict, hash=False)
+    hides_unroutable: bool = False
     restored: bool = False
     carried: CarriedStart | None = field(default=None, hash=False)
 

@@ -16,7 +16,7 @@ from sluice.api.replay_target import TargetPartitioning
 from sluice.manifests.names import content_hash
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_ranges import OffsetRanges
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.ledger_key import record_settings
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import (
@@ -141,7 +141,7 @@ class _FrozenTopic:
 
     def list_gaps(self) -> dict[int, OffsetRanges]:
         """The offsets that the plan leaves out."""
-        gaps = {number: partition.gaps for number, partition in self.observed.partitions.items()}
+        gaps = dict.fromkeys(self.ranges, NO_OFFSETS)
         for gap in archive.list_later_gaps(self.observed.archived, self.needed, self.ranges):
             gaps[gap.place.partition] |= OffsetRanges.between(gap.first, gap.end)
         return gaps
@@ -158,7 +158,6 @@ class _FrozenTopic:
         ]
         return [
             *range.describe_time_snapshots(self.spec.source.range, view.snapshots),
-            *view.range_notes,
             *(warning.about_topic(self.name) for warning in of_source),
             *target_warnings.age_warnings(view, self.ranges, now),
             *target_warnings.key_warnings(self.spec, view),

@@ -9,7 +9,6 @@ from sluice.api.replay_spec import Mode
 from sluice.plan.archive.commits import Gap
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
-from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.residency import ANYWHERE, RegionBoundary
@@ -85,7 +84,6 @@ class SourcePartition:
         redriven: the offset up to which other Redrives have read; set only if the range starts there.
         first_dated: the offset of the first record with a timestamp; set only if earlier records were deleted, and
             ``from_time`` is behind ``earliest``.
-        gaps: the offsets after ``redriven`` whose dead letters aren't waiting either.
     """
 
     earliest: int
@@ -98,7 +96,6 @@ class SourcePartition:
     future: int | None = None
     redriven: int | None = None
     first_dated: int | None = None
-    gaps: OffsetRanges = NO_OFFSETS
     has_undated: bool = False
     from_time_ms: int | None = None
     has_lost_start: bool = False
@@ -187,8 +184,6 @@ class PlanInput:
     snapshots: Snapshots = field(default_factory=dict)
     notes: tuple[ReplayWarning, ...] = ()
     """Further warnings for the plan, such as those about credentials."""
-    range_notes: tuple[ReplayWarning, ...] = ()
-    """Warnings about dead letters before a waiting start, and about the Redrives that have taken them."""
     dead_letters: TopicDescription | None = None
     """The dead-letter topic, if the replay has one."""
     target_keep_ms: int | None = None

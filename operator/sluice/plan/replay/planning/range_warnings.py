@@ -69,7 +69,7 @@ _OF_THE_RANGE: Final = (
     WarningCode.LONG_READ,
     WarningCode.OLDER_RECORDS_EXPIRED,
     WarningCode.WAITS_FOR_TRANSACTION,
-    WarningCode.UNROUTABLE_BEFORE_START,
+    WarningCode.DEAD_LETTERS_LEFT_OUT,
 )
 _JANUARY_1970_MS: Final = 31 * 86_400_000
 _MANY: Final = 1_000_000
@@ -306,7 +306,7 @@ def warn_of_empty_topic(topic: str) -> str:
 @warning_sentence(WarningCode.EMPTY_RANGE)
 def warn_that_none_waits() -> str:
     """A Redrive of waiting dead letters has found none."""
-    return f"{NOTHING}: earlier Redrives have already read all dead letters"
+    return f"{NOTHING}: all dead letters were already sent or given up"
 
 
 @warning_sentence(WarningCode.EMPTY_RANGE)

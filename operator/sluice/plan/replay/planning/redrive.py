@@ -9,6 +9,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay_needs import NO_DEAD_LETTERS_THERE, ONTO_ITSELF
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_redrive import Destination
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
@@ -49,15 +50,22 @@ def _dump_redrive(spec: ReplayJobSpec, without: set[str] | None = None) -> dict[
     return fields | {"topics": sorted([topic.origin, topic.goes_to] for topic in spec.redrive.topics)}
 
 
-def is_redrive_from_waiting(spec: ReplayJobSpec) -> bool:
-    """Whether a Redrive starts at the first dead letter that no earlier Redrive has read (``from.at: Waiting``)."""
-    return spec.mode is Mode.REDRIVE and has_waiting_start(spec.source.range)
+def sends_only_waiting(spec: ReplayJobSpec, number: int | None = None) -> bool:
+    """Whether a replay is a Redrive that leaves out what was sent or given up, in this partition or else in any.
+
+    The start ``Waiting`` asks for that even if the spec accepts repeats, such as those that Sluice can't rule out.
+    """
+    if spec.mode is not Mode.REDRIVE:
+        return False
+    chosen = spec.source.range
+    is_requested = has_waiting_start(chosen) if number is None else starts_at_waiting(chosen, number)
+    return is_requested or Risk.COPIED_BEFORE not in (spec.accept or ())
 
 
 def starts_at_first_waiting(spec: ReplayJobSpec, plan: ReplayPlan) -> bool:
     """Whether a Redrive's plan shows that no dead letter waited before its start, in each of its partitions.
 
-    With a selection or times, it may start behind dead letters that an earlier spec of the ReplayJob has left out.
+    With a selection or times, a plan of release 0.6.0 may start behind dead letters that an earlier spec has left out.
     """
     if spec.select is not None or spec.exclude_replayed or any(map(plan.has_times, plan.partitions)):
         return False
@@ -127,7 +135,7 @@ def warn_of_sending_elsewhere(targets_by_origin: Mapping[str, str]) -> str:
     return (
         f"this Redrive sends the dead letters {join_some(routes)}, and not back to the topic that they came "
         f"from. Afterwards they no longer count as waiting. To also send them to their original topic, "
-        "create another Redrive whose range starts at their offsets instead of at Waiting"
+        "create another Redrive of their offsets with CopiedBefore in spec.accept"
     )
 
 

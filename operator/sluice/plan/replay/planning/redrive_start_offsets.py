@@ -1,8 +1,6 @@
-"""The waiting dead letters: those that no Redrive has handled, and that nobody has given up.
+"""The waiting dead letters: those that no Redrive has sent, and that nobody has given up.
 
-A Redrive has handled a dead letter if it has sent it, or has found that it can't be sent. One that a filter or a range
-by time has passed over still waits. So do all dead letters of a partition for which such a Redrive hasn't recorded the
-offsets that it handled. The start ``Waiting`` is the first waiting offset, and later ones that don't wait are *gaps*.
+The start ``Waiting`` is the first waiting offset, and later ones that don't wait are *gaps*.
 
 A dismissal or a Redrive from ``Waiting`` also shows that nothing waited before its start. So ``Waiting`` never goes
 back, even if the progress of a still earlier Redrive is no longer known.
@@ -39,21 +37,6 @@ class _Span(NamedTuple):
     end: int
 
 
-class _Skipper(NamedTuple):
-    """A Redrive that has sent some dead letters of ``spans``, and has skipped others as unroutable.
-
-    ``bounds`` are the offsets that it has read, including gaps and those that it didn't select.
-    """
-
-    at: str
-    name: str
-    spans: list[_Span]
-    bounds: list[_Span]
-    origins: frozenset[str]
-    sent: int
-    skipped: int
-
-
 def reads_dead_letters(plan: ReplayPlan, topic: RedriveSource) -> bool:
     """Whether a plan is that of a Redrive or a dismissal of this topic."""
     return plan.destinations is not None and plan.source_topic_id == topic.id and topic.id not in NO_ID
@@ -70,7 +53,6 @@ class WaitingStart:
         self._passed: set[_Span] = set()
         # The unread offsets of each replay that hasn't ended, by the replay's name.
         self._unfinished: dict[str, list[_Span]] = {}
-        self._skippers: list[_Skipper] = []
         # The offsets that each replay from before a restore may have handled, by the replay's time and name.
         self._restored: dict[tuple[str, str], RangesByPartition] = {}
         self._takers: list[tuple[str, str]] = []
@@ -91,18 +73,13 @@ class WaitingStart:
         if other.from_waiting and self._shares_origin(other):
             self._passed.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
             self._passed.update(self._list_spans(read_gaps(other.plan)))
-        read = list(self._list_spans(_find_handled(other)))
-        # Warnings only mention replays that have read dead letters which the topic still contains.
-        retained = [span for span in read if span.end > self._firsts[span.partition]]
-        counts = other.counts
-        if retained and counts.unroutable and counts.records:
-            bounds = list(self._list_bounds(other))
-            skipper = _Skipper(other.at, other.name, retained, bounds, other.origins, counts.records, counts.unroutable)
-            self._skippers.append(skipper)
-        if not self._has_left_nothing(other):
+        # Such a Redrive's offsets count only where going back to them could send a dead letter twice.
+        if other.hides_unroutable and not (other.counts.records and self._shares_origin(other)):
             return
-        self._passed.update(read)
-        if retained:
+        handled = list(self._list_spans(_find_handled(other)))
+        self._passed.update(handled)
+        # Warnings only mention replays that have taken dead letters which the topic still contains.
+        if any(span.end > self._firsts[span.partition] for span in handled):
             self._takers = sorted([*self._takers, (other.at, _describe_taker(other))], reverse=True)[:_MOST_TAKERS]
             self._taker_count += 1
 
@@ -147,48 +124,16 @@ class WaitingStart:
                 return name
         return None
 
-    def find_skipper(self) -> str | None:
-        """The name of the last Redrive that skipped unroutable dead letters which no longer wait, and weren't sent."""
-        reached = self.find_reached()
-        gaps = self.find_gaps()
-        for skipper in sorted(self._skippers, reverse=True):
-            is_passed = any(
-                start < reached[number] or start in gaps.get(number, NO_OFFSETS) for number, start, _ in skipper.spans
-            )
-            if is_passed and self._count_sent_by_others(skipper) < skipper.skipped:
-                return skipper.name
-        return None
-
-    def _count_sent_by_others(self, skipper: _Skipper) -> int:
-        """The dead letters that Redrives of the same range have sent for other origins, as the warning advises.
-
-        With different filters, each of two Redrives may have sent other dead letters than the other one has skipped.
-        So one of them must have selected all that the other has.
-        """
-        sent_by_origins = {
-            other.origins: other.sent
-            for other in self._skippers
-            if other.bounds == skipper.bounds and other.origins.isdisjoint(skipper.origins)
-            if _includes(other.spans, skipper.spans) or _includes(skipper.spans, other.spans)
-        }
-        return sum(sent_by_origins.values())
-
     def list_takers(self) -> list[str]:
         """The latest Redrives and dismissals that have taken dead letters, in words, the newest first."""
         return [text for _, text in self._takers]
 
-    def warnings(self, ends: Mapping[int, int]) -> list[ReplayWarning]:
-        """Warnings that earlier dead letters need another Redrive, that some wait again, or that none waits."""
-        skipper = self.find_skipper()
-        unsent = [] if skipper is None else [warn_of_unroutable_before_start(skipper)]
-        return [*unsent, *self._warn_of_restored(ends), *self.warn_of_takers(ends)]
-
-    def _warn_of_restored(self, ends: Mapping[int, int]) -> list[ReplayWarning]:
-        waiting = self.find_waiting(ends)
+    def warn_of_restored(self, planned: RangesByPartition) -> list[ReplayWarning]:
+        """A warning if some of the ``planned`` dead letters may wait only because of a restore or a promotion."""
         names = [
             name
             for (_, name), offsets in sorted(self._restored.items(), reverse=True)
-            if any(some & waiting.get(number, NO_OFFSETS) for number, some in offsets.items())
+            if any(some & planned.get(number, NO_OFFSETS) for number, some in offsets.items())
         ]
         return [warn_of_waiting_again(list(dict.fromkeys(names)))] if names else []
 
@@ -204,12 +149,6 @@ class WaitingStart:
             if number in self._firsts:
                 yield from (_Span(number, start, end) for start, end in ranges)
 
-    def _list_bounds(self, other: EarlierReplay) -> Iterator[_Span]:
-        for part in other.plan.partitions:
-            end = min(part.end, other.copied[part.place])
-            if part.partition in self._firsts and max(part.start, self._firsts[part.partition]) < end:
-                yield _Span(part.partition, part.start, end)
-
     def _list_unread(self, other: EarlierReplay) -> Iterator[_Span]:
         unread = list_planned_offsets(other.plan)
         if other.known:
@@ -220,24 +159,12 @@ class WaitingStart:
     def _shares_origin(self, other: EarlierReplay) -> bool:
         return not self._origins.isdisjoint(other.origins)
 
-    def _has_left_nothing(self, other: EarlierReplay) -> bool:
-        """Whether the other replay has left nothing for this Redrive in the offsets that it has handled.
-
-        Its unroutable dead letters are left only if going back to them can't send another dead letter twice.
-        """
-        counts = other.counts
-        return not counts.unroutable or (counts.records > 0 and self._shares_origin(other))
-
 
 def _merge_spans(spans: Iterable[_Span]) -> dict[int, OffsetRanges]:
     ranges = defaultdict(list)
     for number, start, end in spans:
         ranges[number].append((start, end))
     return {number: OffsetRanges.of(some) for number, some in ranges.items()}
-
-
-def _includes(spans: Sequence[_Span], others: Sequence[_Span]) -> bool:
-    return _merge_spans([*spans, *others]) == _merge_spans(spans)
 
 
 def _find_handled(other: EarlierReplay) -> dict[int, OffsetRanges]:
@@ -250,8 +177,9 @@ def _find_handled(other: EarlierReplay) -> dict[int, OffsetRanges]:
     planned = list_planned_offsets(plan)
     handled = {}
     for part in plan.partitions:
-        may_pass_over = other.counts.filtered or plan.has_times(part)
-        offsets = other.handled.get(part.partition, NO_OFFSETS) if may_pass_over else planned[part.partition]
+        # Earlier releases recorded no offsets for a Redrive that had selected its whole range.
+        unrecorded = NO_OFFSETS if other.counts.filtered or plan.has_times(part) else planned[part.partition]
+        offsets = other.handled.get(part.partition, unrecorded) & planned[part.partition]
         handled[part.partition] = offsets.within(part.start, other.copied[part.place])
     return handled
 
@@ -264,23 +192,13 @@ def _describe_taker(other: EarlierReplay) -> str:
     return f"ReplayJob {other.name}, which sent {sent} to {join_some(targets)} {other.when}"
 
 
-@warning_sentence(WarningCode.UNROUTABLE_BEFORE_START)
-def warn_of_unroutable_before_start(job: str) -> str:
-    """An earlier Redrive has passed dead letters that it couldn't send."""
-    return (
-        f"some dead letters before the start weren't sent: ReplayJob {job} skipped them because it couldn't route "
-        "them to a target. To send them, create a Redrive of that ReplayJob's range, with only their original topics "
-        "in spec.redrive.topics, and with onUnroutable: Skip"
-    )
-
-
 @warning_sentence(WarningCode.WAITING_AGAIN)
 def warn_of_waiting_again(jobs: Sequence[str]) -> str:
     """These Redrives and dismissals have handled dead letters that a restore or a promotion has made wait again."""
     return (
         f"this Redrive may send dead letters that {name_items('ReplayJob', jobs)} had already sent or given up, "
         "because they wait again since the cluster was restored or promoted. To leave them out, first give them up "
-        "with kubectl sluice group dismiss"
+        "with kubectl sluice group dismiss --only"
     )
 
 
@@ -292,8 +210,8 @@ def warn_of_taken_dead_letters(takers: Sequence[str], earlier: int) -> str:
 
 
 def list_unsent_warnings(plan: ReplayPlan) -> list[str]:
-    """The warnings about dead letters that no Redrive has sent, and that this one doesn't send either."""
-    return list_texts(find_warnings(plan, WarningCode.UNROUTABLE_BEFORE_START, WarningCode.START_DELETED))
+    """The warnings about dead letters that Kafka has deleted while they were waiting."""
+    return list_texts(find_warnings(plan, WarningCode.DELETED_START_SKIPPED))
 
 
 def name_takers(plan: ReplayPlan) -> str | None:

@@ -26,9 +26,16 @@ _SOLUTIONS_OF_REPEATS: Final[Mapping[str, str]] = {
 _RISKS_OF_MODE: Final = {
     Mode.COPY: frozenset(Risk),
     Mode.REWIND: frozenset([Risk.OFFSET_LOOKS_LIKE_TIME, Risk.STATE_NOT_RESET]),
-    Mode.REDRIVE: frozenset(Risk).difference([Risk.START_DELETED], _SOLUTIONS_OF_REPEATS),
+    Mode.REDRIVE: frozenset(Risk),
 }
-"""A Redrive sends the dead letters that remain, however many have expired. Its command asks before repeats."""
+_SOLUTIONS_FOR_REDRIVES: Final[Mapping[str, str]] = {
+    **_SOLUTIONS_OF_REPEATS,
+    Risk.COPIED_BEFORE: (
+        "those dead letters still count as waiting, so first give up the ones that were sent with kubectl sluice group "
+        "dismiss --only. If you accept the repeats instead, start the range at Waiting, so that no other dead letter "
+        "is sent again"
+    ),
+}
 _MOST_OF_ONE_RISK: Final = 3
 """A replay of 200 topics may have the same risk in each, and its refusal has to fit into a condition."""
 
@@ -49,13 +56,14 @@ def explain_refusal(spec: ReplayJobSpec, problems: Sequence[str], warnings: Iter
     texts_by_code: defaultdict[str, list[str]] = defaultdict(list)
     for warning in list_unaccepted(spec, warnings):
         texts_by_code[warning.code].append(warning.text)
+    solutions = _SOLUTIONS_FOR_REDRIVES if spec.mode is Mode.REDRIVE else _SOLUTIONS_OF_REPEATS
     sentences = list(problems)
     for code, texts in texts_by_code.items():
         sentences += texts[:_MOST_OF_ONE_RISK]
         if further := texts[_MOST_OF_ONE_RISK:]:
             sentences.append(f"the plan has {format_count(len(further), 'more warning')} with the code {code}")
-        if code in _SOLUTIONS_OF_REPEATS:
-            sentences.append(_SOLUTIONS_OF_REPEATS[code])
+        if code in solutions:
+            sentences.append(solutions[code])
     if texts_by_code:
         sentences.append(_describe_exception([*(spec.accept or ()), *texts_by_code], has_problems=bool(problems)))
     return join_sentences(sentences) or None

@@ -176,7 +176,7 @@ class Counts:
             transaction: the producer id and epoch of the committing transaction.
             bookmarks: ascending offsets of the target, as in `plan.replay.position.source_target_offset_mapping`.
             note: the text of a `RestoreNote`, which takes the place of ``pause``.
-            handled: the offsets that a Redrive has handled. They are left out if there is no room for them.
+            handled: the offsets that a Redrive has handled. The problems' reasons make room for them.
         """
         text = f"r={self.records};b={self.bytes}"
         text += "".join(f";{letter}={count}" for name, letter in _LEFT_OUT.items() if (count := getattr(self, name)))
@@ -196,7 +196,7 @@ class Counts:
         ranges = "" if handled is None else f"{_HANDLED}{handled.to_text()}|"
         clock = "" if event is None else f";t={event}"
         if len(f"{text};h={problems}{ranges}{pause}{clock}".encode()) > _MOST_BYTES:
-            ranges = ""
+            problems = f"{_PROBLEMS}{serialize_problems(one._replace(reason='…') for one in self.problems)}|"
         pause = problems + ranges + pause
         if note or pause:
             text += f";h={_NOTE + note if note else pause}"
