@@ -100,15 +100,14 @@ class ConsumerGroupSpec(Model):
     )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Where the group starts in partitions without a committed offset. Sluice commits this offset while "
-        "the group has no members. It does so again if offsets expire, unless `snapshots` is set. After an "
-        "expiry, `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). "
-        "Partitions that are added later start at their first record. While the group has members, their "
-        "`auto.offset.reset` applies instead, so set it to `earliest`.",
+        description="Where the group starts in partitions in which it has never had a committed offset. Sluice commits "
+        "this offset while the group has no members. Offsets that expire are restored instead. Partitions that are "
+        "added later start at their first record. While the group has members, their `auto.offset.reset` applies, "
+        "which a User's Secret sets to `earliest`.",
     )
     snapshots: SnapshotSchedule | None = Field(
         default=None,
-        description="Take snapshots of the committed offsets, and restore offsets from the newest one when they expire.",
+        description="Keep a history of the committed offsets, to which you can rewind the group. Sluice restores expired offsets even without it.",
     )
     deletion_policy: DeletionPolicy = Field(
         default=DeletionPolicy.RETAIN,
@@ -173,7 +172,7 @@ class ConsumerGroupStatus(Status):
         default=None,
         description="`Created`: the group didn't exist before this object. `Adopted`: the group existed already. Missing if an earlier release of Sluice saw the object first.",
     )
-    snapshots: SnapshotsStatus | None = Field(default=None, description="Scheduled and manual snapshots.")
+    snapshots: SnapshotsStatus | None = Field(default=None, description="Snapshots of the committed offsets.")
     notices: list[Notice] = Field(
         default_factory=list,
         description="Warnings about the group's offsets from the last day: the latest one for each reason.",

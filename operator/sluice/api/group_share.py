@@ -73,5 +73,5 @@ class Share(Model):
     )
     isolation_level: IsolationLevel | None = Field(
         default=None,
-        description="With `ReadCommitted`, members don't receive records from open or aborted transactions (`share.isolation.level`).",
+        description="With `ReadCommitted`, members don't receive records from open or aborted transactions (`share.isolation.level`). Default: `ReadCommitted`.",
     )

@@ -1,4 +1,4 @@
-"""The topic with the scheduled and manual snapshots of ConsumerGroups' committed offsets.
+"""The topic with the snapshots of ConsumerGroups' committed offsets.
 
 Snapshots aren't in the ledger, since every replay reads the whole ledger. A snapshot is one record, so it is never
 stored in part.

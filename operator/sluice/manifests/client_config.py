@@ -32,6 +32,11 @@ _JAVA: Final[dict[str, str]] = {
     # Replays write in transactions: this is what makes them exactly once to a reader.
     "isolation.level": "read_committed",
 }
+_RESET: Final = "auto.offset.reset"
+_JAVA_RESET: Final = (
+    f"sluice.note=For a share consumer, remove both lines with \\\nisolation.level=read_committed\n{_RESET}=earliest\n"
+)
+"""Share consumers reject both settings. Without the second line, the third continues the note, and has no effect."""
 _JAVA_PRODUCER: Final[dict[str, str]] = {"acks": "all", "enable.idempotence": "true"}
 _LIBRDKAFKA: Final[dict[str, str]] = {
     "reconnect.backoff.ms": "50",
@@ -69,6 +74,7 @@ class ClientAccess:
     """A user's connection settings: addresses, trusted CA, and credentials (a certificate or a password).
 
     ``listener`` is the name of the listener that has these addresses, in a cluster that Sluice runs.
+    With ``reads_from_start``, consumers start at the first record of a partition in which their group has no offset.
     """
 
     user_name: str
@@ -82,6 +88,7 @@ class ClientAccess:
     token_file: str | None = None
     password_record: str | None = field(default=None, repr=False)
     keystore: ClientKeystore | None = None
+    reads_from_start: bool = False
 
     @property
     def security_protocol(self) -> str:
@@ -92,6 +99,10 @@ class ClientAccess:
 
 def java_properties(access: ClientAccess, *, producer: bool = False) -> str:
     """``client.properties`` of Java clients; certificates and key inline (PEM, KIP-651)."""
+    return _format_java(access, _list_java_settings(access), producer=producer)
+
+
+def _list_java_settings(access: ClientAccess) -> dict[str, str]:
     properties = {"bootstrap.servers": access.bootstrap_servers, "security.protocol": access.security_protocol}
     if access.tls and access.ca_pem:
         properties |= {"ssl.truststore.type": "PEM", "ssl.truststore.certificates": access.ca_pem}
@@ -108,10 +119,13 @@ def java_properties(access: ClientAccess, *, producer: bool = False) -> str:
         }
     if access.token_file:
         properties |= tokens.java_login(access.token_file)
-    properties |= _JAVA
-    if producer:
-        properties |= _JAVA_PRODUCER
-    return "".join(f"{key}={_escape(value)}\n" for key, value in properties.items())
+    return properties
+
+
+def _format_java(access: ClientAccess, connection: Mapping[str, str], *, producer: bool) -> str:
+    properties = {**connection, **_JAVA, **(_JAVA_PRODUCER if producer else {})}
+    text = "".join(f"{key}={_escape(value)}\n" for key, value in properties.items())
+    return text + _JAVA_RESET if access.reads_from_start and not producer else text
 
 
 def scram_jaas(user_name: str, password: str) -> str:
@@ -140,6 +154,8 @@ def librdkafka_json(access: ClientAccess, *, producer: bool = False) -> str:
     config |= _LIBRDKAFKA
     if producer:
         config |= _LIBRDKAFKA_PRODUCER
+    elif access.reads_from_start:
+        config[_RESET] = "earliest"
     return json.dumps(config, indent=2) + "\n"
 
 
@@ -273,15 +289,14 @@ def _without_pem(access: ClientAccess) -> ClientAccess:
 
 
 def _java_with_files(access: ClientAccess, folder: str, *, producer: bool) -> str:
-    lines = java_properties(_without_pem(access), producer=producer).removesuffix("\n").split("\n")
-    properties = dict(line.split("=", 1) for line in lines)
+    properties = _list_java_settings(_without_pem(access))
     if access.tls and access.ca_pem:
         properties |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": f"{folder}/ca.crt"}
     if access.cert_pem:
         properties |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": f"{folder}/{_KEY_PAIR}"}
     if access.password:
         properties |= {**_PROVIDER, _JAAS: f"${{secret:{folder}:{_JAAS}}}"}
-    return "".join(f"{key}={value}\n" for key, value in properties.items())
+    return _format_java(access, properties, producer=producer)
 
 
 def _librdkafka_with_files(access: ClientAccess, folder: str, *, producer: bool) -> str:

@@ -14,6 +14,8 @@ _TOOL: Final = rf"""#!/bin/bash
 tool=${{0##*/}} file={_SECRET}/client.properties flags=()
 [[ $tool = *producer* ]] && file={_SECRET}/producer.properties
 [[ $tool = *share-consumer* ]] && grep -v ^isolation.level= $file >/tmp/share.properties && file=/tmp/share.properties
+[[ $tool = *console-consumer* && " $*" != *" --group"* ]] && grep -v ^auto.offset.reset= $file >/tmp/tail.properties \
+    && file=/tmp/tail.properties
 [[ " $*" =~ " --bootstrap-"(server|controller) ]] || flags+=(--bootstrap-server "$(<{_SECRET}/bootstrap.servers)")
 [[ " $*" =~ " --"(command-|consumer\.|producer\.)config ]] || flags+=(--command-config $file)
 case $tool in
@@ -25,7 +27,7 @@ exec "/usr/local/bin/$tool" "$@"
 """
 """Stands before each of Kafka's scripts on the PATH, and adds the connection flags that are missing.
 
-Share consumers refuse ``isolation.level``.
+Share consumers refuse ``isolation.level``. A console consumer without a group starts at the end, as it does elsewhere.
 """
 _START: Final = rf"""
 tool=$1 unreachable=$2; shift 2

@@ -12,7 +12,6 @@ from sluice.kafka.feature_support import require_support
 from sluice.plan.group.lag import Lag
 from sluice.plan.group.share_groups import TOO_OLD, SharePosition, share_lag, share_position
 from sluice.plan.group.snapshot import OffsetMetadata, Positions
-from sluice.plan.group.snapshot_schedule import uses_snapshots
 from sluice.plan.group.start_positions import group_id, partitions_of
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.commit_metadata import carry_metadata
@@ -35,21 +34,16 @@ class GroupOffsets:
 
     async def read(self, admin: KafkaAdmin, groups: Sequence[ConsumerGroup]) -> ResultsByKey[str, Offsets]:
         """The position of each group, by its id, in the partitions in which it has one."""
-        plain = {group_id(group): None for group in groups if not group.spec.is_share}
+        plain = [group_id(group) for group in groups if not group.spec.is_share]
         shared = [group for group in groups if group.spec.is_share]
         answers = await self._read_shares(admin, shared) if shared else ResultsByKey[str, Offsets]()
         if plain:
             await require_support(admin, Capability.LAG)
-            if any(map(uses_snapshots, groups)):
-                answers.add(await self._read_with_metadata(admin, list(plain)))
-            else:
-                answers.add(await admin.each_group_offsets(plain))
+            answers.add(await self._read_with_metadata(admin, plain))
         return answers
 
     def get_metadata(self, group: ConsumerGroup, committed: Positions) -> OffsetMetadata:
-        """The metadata of a group's ``committed`` offsets as of the last `read`, if the group uses snapshots."""
-        if not uses_snapshots(group):
-            return {}
+        """The metadata of a group's ``committed`` offsets as of the last `read`."""
         offsets, metadata = self._last_read.get(group_id(group), ({}, {}))
         return carry_metadata(metadata, offsets, committed)
 

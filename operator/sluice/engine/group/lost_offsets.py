@@ -1,4 +1,4 @@
-"""Restores expired group offsets from snapshots, before start positions would be committed in their place."""
+"""Restores expired group offsets from the last scan or from snapshots, before start positions are committed."""
 
 import logging
 from collections.abc import Mapping, Sequence
@@ -35,6 +35,7 @@ from sluice.plan.group.lost_offsets import (
 )
 from sluice.plan.group.members import DEAD
 from sluice.plan.group.offset_notices import new_notice
+from sluice.plan.group.seen_offsets import SeenOffsets, list_uncertain, with_seen
 from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.snapshot_schedule import partitions_hash, recorded_snapshots
 from sluice.plan.group.start_positions import KnownTopics, group_id
@@ -114,6 +115,12 @@ class OffsetProtection:
         self._newest: dict[Key, Snapshot] = {}
         """Newest snapshots of groups that still differ from them, so that no scan reads them again."""
         self._notified: dict[Key, str] = {}
+        self.seen: dict[Key, SeenOffsets] = {}
+
+    def get_seen(self, group: ConsumerGroup, cluster_id: str) -> SeenOffsets | None:
+        """The group's offsets in its last scan, unless that was of another Kafka or group id."""
+        seen = self.seen.get(group.key)
+        return seen if seen is not None and (seen.cluster_id, seen.group) == (cluster_id, group_id(group)) else None
 
     def remember(self, key: Key, snapshot: Snapshot | None) -> None:
         """Cache a group's newest snapshot; None drops it, for a group that has all the snapshot's offsets."""
@@ -129,33 +136,25 @@ class OffsetProtection:
         """Drop the cached snapshots and notices of a group that is no longer scanned."""
         self._newest.pop(key, None)
         self._notified.pop(key, None)
+        self.seen.pop(key, None)
         self.listings.forget(key)
 
     async def protect(self, scan: UnstartedGroups, everybody: Sequence[ConsumerGroup]) -> ProtectionResult:
         """Restore the expired offsets of groups from their snapshots, and report the offsets that can't be restored.
 
         ``scan.groups`` are only the groups without a committed offset in some partition, whereas ``everybody`` also
-        includes the groups that have all their offsets. The result has a finding for each group with scheduled
-        snapshots, and the errors by group.
+        includes the groups that have all their offsets. The result has findings and errors by group.
         """
         self._forget_complete_groups(scan, everybody)
 
-        # Compare each group that has scheduled snapshots with its newest snapshot.
-        scheduled = [group for group in scan.groups if group.spec.snapshots is not None]
-        unprotected = [group for group in scan.groups if group.spec.snapshots is None]
         result = ProtectionResult()
-        newest = await self._read_newest(scan, scheduled, result)
+        newest = await self._read_newest(scan, [group for group in scan.groups if not group.spec.is_share], result)
         await _read_other_topics(scan, newest)
-        losses, without_snapshot = self._compare_with_snapshots(scan, scheduled, newest, result)
+        losses = self._compare_with_snapshots(scan, newest, result)
 
-        # Without a snapshot, nothing can be restored. Report the topics in which such a group has lost all offsets.
-        unprotected += without_snapshot
-        with_vanished = [group for group in unprotected if _find_vanished(scan, group)]
-        result.errors |= await collect_errors(with_vanished, lambda group: self._notify_unprotected(scan, group))
-
-        # Restore the other groups. If a group has no offsets left at all, Kafka's offset retention shows whether they
-        # can have expired, or whether somebody deleted them on purpose.
-        with_loss = [group for group in scheduled if _has_lost_offsets(scan, group, losses.get(group.key))]
+        # If a group has no offsets left at all, Kafka's offset retention shows whether they can have expired, or
+        # whether somebody deleted them on purpose.
+        with_loss = [group for group in scan.groups if _has_lost_offsets(scan, group, losses.get(group.key))]
         is_any_group_empty = any(
             losses[group.key].positions and not scan.committed[group_id(group)] for group in with_loss
         )
@@ -180,57 +179,66 @@ class OffsetProtection:
             self._newest.pop(key, None)
 
     def _compare_with_snapshots(
-        self,
-        scan: UnstartedGroups,
-        groups: Sequence[ConsumerGroup],
-        newest: Mapping[Key, Snapshot],
-        result: ProtectionResult,
-    ) -> tuple[dict[Key, OffsetLoss], list[ConsumerGroup]]:
-        """Find the offsets in each group's ``newest`` snapshot that the group no longer has.
+        self, scan: UnstartedGroups, newest: Mapping[Key, Snapshot], result: ProtectionResult
+    ) -> dict[Key, OffsetLoss]:
+        """The offsets in each group's ``newest`` snapshot that it no longer has, except for groups with an error.
 
-        Return these losses by group, and the groups that have no snapshot. Each group also gets an initial finding in
-        ``result``. A group whose snapshot couldn't be read is in neither of the returned values.
+        Each group also gets an initial finding in ``result``.
         """
         losses: dict[Key, OffsetLoss] = {}
-        without_snapshot = []
-        for group in groups:
+        for group in scan.groups:
             name = group_id(group)
             committed = scan.committed[name]
             absent = not committed and scan.known.memberships.get(name) == DEAD
             result.findings[group.key] = OffsetFinding(
                 positions=len(committed), absent_at=self._context.clock() if absent else None
             )
+            if group.key in result.errors:
+                continue
             snapshot = newest.get(group.key)
+            losses[group.key] = OffsetLoss({}, {})
             if snapshot is not None:
                 losses[group.key] = loss_since(snapshot, group.spec.topics, committed, scan.known.topics)
-            elif group.key in result.errors:
-                continue
-            elif _matches_newest(scan, group):
-                # The snapshot wasn't read, because the status shows that the group still has all its partitions.
-                losses[group.key] = OffsetLoss({}, {})
-            else:
-                without_snapshot.append(group)
-        return losses, without_snapshot
+        return losses
 
     async def _read_newest(
         self, scan: UnstartedGroups, groups: Sequence[ConsumerGroup], result: ProtectionResult
     ) -> dict[Key, Snapshot]:
-        """The newest snapshots of the groups that may have lost offsets since. Errors go into ``result``."""
-        cached, unread = self._recall_newest(scan, groups)
+        """The groups' last known offsets, from snapshots, the last scan and Rewinds. Errors go into ``result``."""
+        newest, unread = self._recall_newest(scan, groups)
+        stored = await self._read_stored(scan, unread, result)
+        newest |= stored
+        due = []
+        for group in groups:
+            key = group.key
+            if key not in result.errors and (seen := self.get_seen(group, scan.cluster_id)) is not None:
+                newest[key] = with_seen(newest.get(key), seen)
+            if key in stored or (key in newest and _is_restorable(scan, group, newest[key])):
+                due.append(key)
         try:
             with name_cluster_in_errors(_NO_START_YET):
-                listings = await self.listings.read(scan.admin, scan.cluster_id, unread)
-                stored = {key: listing.newest for key, listing in listings.items() if listing.newest is not None}
-                rewinds = await self._read_rewinds(scan.admin, list(stored.values())) if stored else []
+                rewinds = await self._read_rewinds(scan.admin, [newest[key] for key in due]) if due else []
         except KafkaError as error:
-            for group in unread:
+            result.errors |= dict.fromkeys(due, error)
+            return newest
+        newest |= {key: lost_offsets.with_rewinds(newest[key], rewinds) for key in due}
+        self._newest |= {key: newest[key] for key in stored}
+        return newest
+
+    async def _read_stored(
+        self, scan: UnstartedGroups, groups: Sequence[ConsumerGroup], result: ProtectionResult
+    ) -> dict[Key, Snapshot]:
+        try:
+            with name_cluster_in_errors(_NO_START_YET):
+                listings = await self.listings.read(scan.admin, scan.cluster_id, groups)
+        except KafkaError as error:
+            for group in groups:
                 # Where Sluice may not even read the topic, a group without a record of snapshots has none.
-                if not isinstance(error, KafkaRefusedError) or recorded_snapshots(group, scan.cluster_id):
+                needs_them = recorded_snapshots(group, scan.cluster_id) and not self.get_seen(group, scan.cluster_id)
+                if needs_them or not isinstance(error, KafkaRefusedError):
                     result.errors[group.key] = error
-            return cached
-        read = {key: lost_offsets.with_rewinds(snapshot, rewinds) for key, snapshot in stored.items()}
-        self._newest |= read
-        return cached | read
+            return {}
+        return {key: listing.newest for key, listing in listings.items() if listing.newest is not None}
 
     def _recall_newest(
         self, scan: UnstartedGroups, groups: Sequence[ConsumerGroup]
@@ -286,7 +294,8 @@ class OffsetProtection:
         unsaved_topics = _list_unsaved(scan, group, loss)
         if snapshot is None or not loss.positions:
             if unsaved_topics:
-                finding = replace(finding, message=lost_offsets.describe_unsaved_offsets(unsaved_topics))
+                message = lost_offsets.describe_unsaved_offsets(unsaved_topics, is_share=group.spec.is_share)
+                finding = replace(finding, message=message)
                 await self._notify_loss(scan, group, Reason.OFFSETS_LOST, finding.message)
             return finding
 
@@ -308,12 +317,12 @@ class OffsetProtection:
         group = loss.group
         snapshot = loss.snapshot
 
-        # In topics that forbid repeats, the group continues at the end instead of at its saved offsets.
+        # In topics that forbid repeats, the group continues at the end instead of at offsets that may be outdated.
         offsets = dict(loss.positions)
         to_end = []
         if _can_commit(scan, group):
-            name = group_id(group)
-            to_end = find_unrepeatable_partitions(self._context, scan.cluster, name, loss.positions, snapshot.name)
+            outdated = list_uncertain(loss.positions, self.get_seen(group, scan.cluster_id), loss.noticed_at)
+            to_end = find_unrepeatable_partitions(self._context, scan.cluster, group_id(group), outdated, snapshot.name)
         if to_end:
             offsets.update(await scan.admin.latest_offsets(to_end))
         finding = replace(finding, metadata=carry_metadata(snapshot.metadata, snapshot.positions, offsets))
@@ -355,6 +364,11 @@ class OffsetProtection:
         await scan.known.read_topics(admin, names)
         if loss_since(snapshot, group.spec.topics, committed, scan.known.topics).positions != lost:
             raise ChangedError(str(group.key))
+        # In a Kafka without topic ids, only an offset beyond the end shows that a topic was created again.
+        ends = await admin.latest_offsets([place for place in lost if not snapshot.topic_ids.get(place.topic)])
+        if any(end < lost[place] for place, end in ends.items()):
+            self.seen.pop(group.key, None)
+            raise ChangedError(str(group.key))
         try:
             await admin.alter_group_offsets(name, offsets, carry_metadata(snapshot.metadata, lost, offsets))
         except KafkaRefusedError as error:
@@ -362,11 +376,6 @@ class OffsetProtection:
                 return has_members_reason
             raise
         return None
-
-    async def _notify_unprotected(self, scan: UnstartedGroups, group: ConsumerGroup) -> None:
-        scheduled = group.spec.snapshots is not None
-        message = lost_offsets.describe_unprotected(_find_vanished(scan, group), scheduled=scheduled)
-        await self._notify_loss(scan, group, Reason.OFFSETS_LOST, message)
 
     async def _notify_loss(self, scan: UnstartedGroups, group: ConsumerGroup, reason: Reason, message: str) -> None:
         message += describe_exception(find_at_most_once_topics(self._context, scan.cluster, group.spec.topics))
@@ -391,7 +400,8 @@ def _describe_restore(scan: UnstartedGroups, loss: _SavedLoss, to_end: list[Topi
     if to_end:
         message = ". Also, ".join(filter(None, [describe_start_at_end(name, to_end, snapshot.name), message]))
         return message, new_notice(Reason.OFFSETS_LOST, message, now, loss=True)
-    is_loss = _is_overdue(loss.group, snapshot, now) or bool(undescribed or loss.unsaved_topics)
+    is_overdue = lost_offsets.is_snapshot_overdue(snapshot, loss.group.spec.snapshots, now)
+    is_loss = is_overdue or bool(undescribed or loss.unsaved_topics)
     return message, new_notice(Reason.OFFSETS_RESTORED, message, now, loss=is_loss)
 
 
@@ -408,11 +418,6 @@ async def _read_other_topics(scan: UnstartedGroups, newest: Mapping[Key, Snapsho
 def _find_vanished(scan: UnstartedGroups, group: ConsumerGroup) -> list[str]:
     committed = scan.committed[group_id(group)]
     return vanished_topics(group.spec.topics, scan.history[group.key], committed, scan.known.topics)
-
-
-def _is_overdue(group: ConsumerGroup, snapshot: Snapshot, now: datetime) -> bool:
-    schedule = group.spec.snapshots
-    return schedule is not None and lost_offsets.is_snapshot_overdue(snapshot, schedule, now)
 
 
 def _has_lost_offsets(scan: UnstartedGroups, group: ConsumerGroup, loss: OffsetLoss | None) -> bool:

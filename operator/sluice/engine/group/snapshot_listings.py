@@ -1,17 +1,15 @@
 """Reads which snapshots Kafka has. A read goes through the whole topic, so it is rare, and serves many groups."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import date, datetime, timedelta
 from typing import Final
 
-from sluice.api.body import Body
-from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key, key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.group_snapshots import SnapshotListing, SnapshotTopic
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.group.snapshot_schedule import periods_behind, recorded_snapshots, uses_snapshots
+from sluice.plan.group.snapshot_schedule import periods_behind, recorded_snapshots
 from sluice.plan.group.start_positions import group_id
 
 _GOOD_FOR: Final = timedelta(minutes=10)
@@ -91,28 +89,11 @@ class ListingCache:
         return listing if of_cluster == cluster_id and self._context.clock() - at < _GOOD_FOR else None
 
     def _find_other_doubtful(self, group: ConsumerGroup, cluster_id: str) -> list[ConsumerGroup]:
-        """The ConsumerGroups of the same cluster that use snapshots, and whose listing is doubtful."""
+        """The ConsumerGroups of the same cluster whose listing is doubtful."""
         index = self._context.index
         body = index.get(group.key)
         if body is None:
             return []
-        keys = [
-            key_of(other)
-            for other in index.of_cluster(cluster_key_of(body), group.key.kind)
-            if _mentions_snapshots(other)
-        ]
-        doubtful = []
-        for key in keys:
-            other = get_readable(self._context, key)
-            if other is not None and not other.paused and uses_snapshots(other) and self.is_doubtful(other, cluster_id):
-                doubtful.append(other)
-        return doubtful
-
-
-def _mentions_snapshots(body: Body) -> bool:
-    """Whether a ConsumerGroup may use snapshots, judged without parsing it."""
-    return (
-        "snapshots" in body["spec"]
-        or "snapshots" in (body.get("status") or ())
-        or SNAPSHOT_ANNOTATION in (body["metadata"].get("annotations") or ())
-    )
+        keys = map(key_of, index.of_cluster(cluster_key_of(body), group.key.kind))
+        others: Iterator[ConsumerGroup] = filter(None, (get_readable(self._context, key) for key in keys))
+        return [one for one in others if not (one.paused or one.spec.is_share) and self.is_doubtful(one, cluster_id)]

@@ -1,7 +1,9 @@
-"""The step that takes snapshots, on a schedule and on request, and removes old ones."""
+"""The step that saves the offsets of all groups, takes snapshots on a schedule and on request, and removes old ones."""
 
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 
 from sluice.api.base import Condition, ConditionType
@@ -22,9 +24,12 @@ from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
 from sluice.plan.group import snapshot_schedule as schedule
 from sluice.plan.group.lost_offsets import NO_FINDING, describe_damaged_snapshots, with_finding
-from sluice.plan.group.snapshot import Positions, Snapshot, SnapshotCause, is_of_consumer_group, snapshot_time
+from sluice.plan.group.seen_offsets import SeenOffsets, find_active_time
+from sluice.plan.group.snapshot import Positions, Snapshot, SnapshotCause, is_in_history, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription
 from sluice.plan.records.commit_metadata import carry_metadata
+
+logger = logging.getLogger(__name__)
 
 _TAKEN: Final = make_condition(ConditionType.SNAPSHOTS_TAKEN, True, Reason.READY)
 _KEPT: Final = make_condition(ConditionType.OFFSETS_KEPT, True, Reason.KEPT)
@@ -41,15 +46,19 @@ _SHARED: Final = make_condition(
     Reason.INVALID_SPEC,
     f"{schedule.NONE_OF_SHARE_GROUPS}: remove spec.snapshots, or the annotation {SNAPSHOT_ANNOTATION}",
 )
+_RETRY_AFTER: Final = timedelta(minutes=10)
+"""Time for which no automatic snapshot is tried after Kafka has refused one."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _GroupWork:
     """One group in a scan: its status so far, the snapshots that are due, and the reason why none is taken."""
 
     observed: ObservedGroup
     status: SnapshotsStatus | None
     causes: list[SnapshotCause] = field(default_factory=list)
+    seen: SeenOffsets | None = None
+    """The offsets to save; None if some vanished during this scan, so that the next one has to restore them first."""
     trouble: Condition | None = None
     moved_back: bool = False
     """The idle group was rewound, and no snapshot has its new offsets yet: a restore would undo that."""
@@ -76,14 +85,15 @@ class SnapshotStep(GroupStep):
         self._listings = protection.listings
         self._protected: dict[Key, str] = context.index.make_cluster_cache()
         """Each cluster's Kafka, by its id, in which only Sluice may write to the topic."""
+        self._refused_at: dict[Key, datetime] = context.index.make_cluster_cache()
         self._idle: dict[Key, Positions] = {}
         """Offsets that groups without members had in the last scan."""
         self._warned: dict[Key, str] = {}
         """Reasons of lasting troubles that have had their Event. A killed operator may have written only the status."""
 
     def wants(self, group: ConsumerGroup) -> bool:
-        """Whether the group has offset snapshots, a schedule, or a request for one."""
-        return schedule.uses_snapshots(group)
+        """Whether the group has committed offsets, or asks for snapshots although it has none."""
+        return not group.spec.is_share or schedule.asks_for_snapshots(group)
 
     async def leave(self, key: Key, group: ConsumerGroup | None, why: DepartureReason) -> None:
         """Forget the group. Its snapshots stay in Kafka."""
@@ -97,19 +107,23 @@ class SnapshotStep(GroupStep):
         works = []
         for observed in scan.groups:
             status = schedule.recorded_snapshots(observed.group, scan.cluster_id)
-            works.append(_GroupWork(observed, status, trouble=_find_obstacle(scan, observed)))
-        await self._refresh_names(scan, [work for work in works if work.trouble is None])
+            seen = self._note_seen(scan, observed)
+            works.append(
+                _GroupWork(observed=observed, status=status, seen=seen, trouble=_find_obstacle(scan, observed))
+            )
+        refused_at = self._refused_at.get(scan.cluster.key)
+        is_refused = refused_at is not None and scan.now - refused_at < _RETRY_AFTER
+        possible = [work for work in works if work.trouble is None and (_asks(work) or not is_refused)]
+        await self._refresh_names(scan, possible)
 
         for work in works:
             # If a group without members was moved back, restoring its newest snapshot would undo that move.
             work.moved_back = schedule.has_moved_back(self._idle.get(work.observed.key, {}), work.observed.committed)
-            if work.status is None:
-                continue
             finding = work.observed.finding
-            if finding is not None:
+            if work.status is not None and finding is not None:
                 work.status = with_finding(work.status, finding, scan.now, committed=bool(work.observed.committed))
-            if work.trouble is None:
-                _plan(scan, work, work.status)
+        for work in possible:
+            _plan(scan, work, was_idle=work.observed.key in self._idle)
         if due := [work for work in works if work.causes]:
             await self._take(scan, due)
         for work in works:
@@ -118,17 +132,47 @@ class SnapshotStep(GroupStep):
             self._measure_newest(work)
         return {work.observed.key: _report(work) for work in works}
 
+    def _note_seen(self, scan: GroupScan, observed: ObservedGroup) -> SeenOffsets | None:
+        """Remember and return a group's offsets, unless some have vanished since the scan looked for lost ones."""
+        committed = observed.committed
+        lacks_offsets = not observed.lags.keys() <= committed.keys()
+        if lacks_offsets and (observed.finding is None or len(committed) < observed.finding.positions):
+            return None
+        finding = observed.finding or NO_FINDING
+        # Lost offsets that couldn't be restored yet are carried over, so that a later scan can still restore them.
+        positions = {**finding.lost, **committed}
+        positions.pop(MARK, None)
+        metadata = carry_metadata(finding.metadata, {**finding.lost, **finding.restored}, positions)
+        before = self._protection.get_seen(observed.group, scan.cluster_id)
+        active_at = find_active_time(before, positions, members=not _is_idle(observed))
+        ids = {name: scan.topics[name].id for name in observed.group.spec.topics if name in scan.topics}
+        # Topics are read after offsets, so the offsets may be from before a topic got its new id.
+        previous_ids = observed.group.status.topic_ids if before else {}
+        seen = SeenOffsets(
+            cluster_id=scan.cluster_id,
+            group=observed.id,
+            at=scan.now,
+            topic_ids={name: id_ for name, id_ in ids.items() if previous_ids.get(name, id_) == id_},
+            positions=positions,
+            metadata=metadata | carry_metadata(observed.metadata, committed, positions),
+            active_at=finding.absent_at.replace(microsecond=0) if finding.absent_at and committed else active_at,
+            is_final=_is_idle(observed) and not finding.lost,
+        )
+        if not scan.read_only:
+            self._protection.seen[observed.key] = seen
+        return seen
+
     def _measure_newest(self, work: _GroupWork) -> None:
         metrics = self._context.metrics
         kept = work.status.kept if work.status is not None else []
-        newest = next(filter(is_of_consumer_group, reversed(kept)), None)
+        newest = next(filter(is_in_history, reversed(kept)), None)
         times = {} if newest is None else {metric_labels(work.observed): snapshot_time(newest).timestamp()}
         metrics.replace(work.observed.key, metrics.group_last_snapshot, times)
 
     def _warn_of_trouble(self, work: _GroupWork) -> None:
         group = work.observed.group
         trouble = work.trouble
-        if trouble is None:
+        if trouble is None or not _asks(work):
             self._warned.pop(group.key, None)
             return
         previous = find_condition(group, ConditionType.SNAPSHOTS_TAKEN)
@@ -138,7 +182,7 @@ class SnapshotStep(GroupStep):
 
     def _note_idle(self, work: _GroupWork) -> None:
         observed = work.observed
-        if observed.group.spec.snapshots is None or (observed.membership is not None and not observed.membership.empty):
+        if not _is_idle(observed):
             self._idle.pop(observed.key, None)
         elif not work.moved_back:
             self._idle[observed.key] = observed.committed
@@ -149,7 +193,7 @@ class SnapshotStep(GroupStep):
         try:
             await self._listings.read(scan.admin, scan.cluster_id, [work.observed.group for work in doubtful])
         except KafkaError as error:
-            _fail(doubtful, error)
+            self._fail_together(scan, doubtful, error)
         for work in works:
             listing = self._listings.take(work.observed.key, scan.cluster_id)
             if listing is not None:
@@ -171,19 +215,18 @@ class SnapshotStep(GroupStep):
             topics = await scan.admin.each_topic(sorted(names))
             await require_support(scan.admin, Capability.SNAPSHOTS, topics.found.values())
             for work in works:
-                if work.status is None:
-                    continue
                 ids = _topic_ids(scan, work, topics)
-                if ids is not None:
-                    taken[work.observed.key] = _TakenSnapshots(*_make_snapshots(scan, work, work.status, ids))
+                if work.status is not None and work.seen is not None and ids is not None:
+                    taken[work.observed.key] = _make_snapshots(work, work.status, replace(work.seen, topic_ids=ids))
             if taken:
                 await self._store(scan, taken)
         except KafkaError as error:
             # The write may have succeeded nevertheless, so the lists of snapshots have to be read again.
             for key in taken:
                 self._listings.mark_doubtful(key)
-            _fail(works, error)
+            self._fail_together(scan, works, error)
             return
+        self._refused_at.pop(scan.cluster.key, None)
 
         for work in works:
             key = work.observed.key
@@ -194,6 +237,21 @@ class SnapshotStep(GroupStep):
             # While offsets are still lost, each scan compares the group with its newest snapshot, so that is cached.
             has_lost_offsets = (work.observed.finding or NO_FINDING).lost
             self._protection.remember(key, taken[key].new[-1] if has_lost_offsets else None)
+
+    def _fail_together(self, scan: GroupScan, works: Sequence[_GroupWork], error: KafkaError) -> None:
+        """Record a shared request's error. Groups that didn't ask for snapshots leave the report to their cluster."""
+        _fail(works, error)
+        if all(map(_asks, works)):
+            return
+        message = (
+            f"Sluice can't store the offsets of ConsumerGroups in topic {TOPIC}, so it can't restore offsets that"
+            f" expire while the operator isn't running: {error.message}"
+        )
+        logger.warning("%s: %s", scan.cluster.key, message)
+        if isinstance(error, KafkaRefusedError):
+            if scan.cluster.key not in self._refused_at:
+                self._context.events.publish(scan.cluster, "Warning", error.reason, message)
+            self._refused_at[scan.cluster.key] = scan.now
 
     async def _store(self, scan: GroupScan, taken: Mapping[Key, _TakenSnapshots]) -> None:
         await self._protect_topic(scan)
@@ -216,29 +274,35 @@ def _find_obstacle(scan: GroupScan, observed: ObservedGroup) -> Condition | None
     return _READ_ONLY if scan.read_only else None
 
 
-def _plan(scan: GroupScan, work: _GroupWork, status: SnapshotsStatus) -> None:
+def _asks(work: _GroupWork) -> bool:
+    return schedule.asks_for_snapshots(work.observed.group)
+
+
+def _is_idle(observed: ObservedGroup) -> bool:
+    return observed.membership is None or observed.membership.empty
+
+
+def _plan(scan: GroupScan, work: _GroupWork, *, was_idle: bool) -> None:
     """Add the reasons for which a snapshot is due to ``work.causes``, and note the group's activity in its status.
 
-    A scheduled snapshot is also due early if the newest one has offsets that must not be restored.
+    A snapshot is due early if the newest one has offsets that must not be restored.
     """
-    observed = work.observed
-    finding = work.observed.finding
-    snapshot_schedule = observed.group.spec.snapshots
-    if snapshot_schedule is not None:
-        outdated = finding is not None and finding.outdated
-        if outdated or work.moved_back or schedule.periods_behind(snapshot_schedule, status.kept, scan.now) != 0:
-            work.causes.append(SnapshotCause.SCHEDULE)
-    if schedule.open_snapshot_request(observed.group, status) is not None:
-        work.causes.append(SnapshotCause.MANUAL)
-    if snapshot_schedule is None:
+    status = work.status
+    if work.trouble is not None or status is None or work.seen is None:
         return
-
-    lacks_offsets = not observed.lags.keys() <= observed.committed.keys()
-    if lacks_offsets and (finding is None or len(observed.committed) < finding.positions):
-        work.causes.clear()  # they vanished during this scan: the next one compares them with the newest snapshot
-    if work.causes or status.active_at is None:
-        members = observed.membership is not None and not observed.membership.empty
-        work.status = schedule.with_activity(status, observed.committed, members=members)
+    group = work.observed.group
+    idle = _is_idle(work.observed)
+    stopped = idle and not was_idle
+    is_early = work.moved_back or (work.observed.finding or NO_FINDING).outdated
+    if group.spec.snapshots is not None:
+        if is_early or schedule.periods_behind(group.spec.snapshots, status.kept, scan.now) != 0:
+            work.causes.append(SnapshotCause.SCHEDULE)
+    elif is_early or schedule.is_save_due(status, work.seen.positions, scan.now, idle=idle, stopped=stopped):
+        work.causes.append(SnapshotCause.AUTOMATIC)
+    if schedule.open_snapshot_request(group, status) is not None:
+        work.causes.append(SnapshotCause.MANUAL)
+    if work.causes or (status.active_at is None and work.seen.active_at is not None):
+        work.status = schedule.with_activity(status, work.seen.active_at)
 
 
 def _topic_ids(scan: GroupScan, work: _GroupWork, topics: ResultsByKey[str, TopicDescription]) -> dict[str, str] | None:
@@ -253,28 +317,22 @@ def _topic_ids(scan: GroupScan, work: _GroupWork, topics: ResultsByKey[str, Topi
     return {name: scan.topics[name].id for name in work.observed.group.spec.topics if name in scan.topics} | ids
 
 
-def _make_snapshots(
-    scan: GroupScan, work: _GroupWork, status: SnapshotsStatus, ids: Mapping[str, str]
-) -> tuple[list[Snapshot], list[str], SnapshotsStatus]:
+def _make_snapshots(work: _GroupWork, status: SnapshotsStatus, seen: SeenOffsets) -> _TakenSnapshots:
     """A group's new snapshots, the names of those to remove, and its status afterwards."""
     observed = work.observed
     finding = work.observed.finding or NO_FINDING
     new = []
-    # Lost offsets that couldn't be restored yet are carried over, so that a later scan can still restore them.
-    positions = {**finding.lost, **observed.committed}
-    positions.pop(MARK, None)
-    metadata = carry_metadata(finding.metadata, {**finding.lost, **finding.restored}, positions)
-    metadata |= carry_metadata(observed.metadata, observed.committed, positions)
     for cause in work.causes:
-        snapshot = schedule.new_snapshot(observed.id, cause, scan.now, positions, ids, status)
-        new.append(replace(snapshot, metadata=metadata))
+        snapshot = schedule.new_snapshot(observed.id, cause, seen.at, seen.positions, seen.topic_ids, status)
+        new.append(replace(snapshot, metadata=seen.metadata))
         status = schedule.with_newest(status, new[-1])
         if cause is SnapshotCause.MANUAL:
             request = schedule.open_snapshot_request(observed.group, status)
             status = status.model_copy(update={"request": request, "requested": new[-1].name})
     # The message about a loss names the snapshot before it, which therefore stays for now.
-    old = [] if finding.outdated else schedule.surplus_snapshots(status.kept, observed.group.spec.snapshots)
-    return new, old, status.model_copy(update={"kept": [name for name in status.kept if name not in old]})
+    old = [] if finding.outdated else schedule.surplus_snapshots(status, observed.group.spec.snapshots)
+    kept = [name for name in status.kept if name not in old]
+    return _TakenSnapshots(new, old, status.model_copy(update={"kept": kept}))
 
 
 def _fail(works: Sequence[_GroupWork], error: KafkaError) -> None:
@@ -289,7 +347,7 @@ def _report(work: _GroupWork) -> StepReport:
     finding = work.observed.finding
     scheduled = work.observed.group.spec.snapshots is not None
     own = []
-    if work.trouble is not None:
+    if work.trouble is not None and _asks(work):
         own.append(work.trouble)
     elif scheduled:
         own.append(_TAKEN)

@@ -19,6 +19,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.at_most_once import describe_start_at_end, find_second_starts
+from sluice.plan.group.lost_offsets import list_topics_without_start
 from sluice.plan.group.offset_notices import (
     describe_recreated_topics,
     new_notice,
@@ -32,6 +33,7 @@ from sluice.plan.group.start_positions import (
     StartPlan,
     group_id,
     kept_partitions,
+    partitions_of,
     plan_start,
     update_started_topics,
 )
@@ -112,14 +114,18 @@ class GroupStarts:
         if is_read_only(self._cluster):
             self.withheld[group.key] = len(plan.places)
             return committed
-        if changed := (await confirm_unchanged(self._context, [group])).get(group.key):
-            raise changed
 
         # The group may have consumed these partitions before. If a topic forbids repeats, it continues at the end.
         second_starts = find_second_starts(group.spec.topics, self._topics, history, committed)
         to_end = find_unrepeatable_partitions(self._context, self._cluster, group_id(group), second_starts)
+        without_start = list_topics_without_start(group, history, committed, self._topics)
+        plan = plan.leave_out(partitions_of(without_start, self._topics)).move_to_end(to_end)
+        if not plan.places:
+            return committed
+        if changed := (await confirm_unchanged(self._context, [group])).get(group.key):
+            raise changed
+
         if to_end:
-            plan = plan.move_to_end(to_end)
             message = describe_start_at_end(group_id(group), to_end, None)
             await self._notify(group, Reason.OFFSETS_LOST, message, loss=True)
         # Before the commit: after it, nothing reads the snapshot that may be the only one to know the previous topic.
@@ -146,6 +152,7 @@ class GroupStarts:
         explained: Committed,
     ) -> str:
         """The warning about unexpected starts. ``explained`` partitions have an offset, or a warning of their own."""
+        kept = sorted(plan.earliest.intersection(kept))
         reasons = [
             warn_of_earliest_start(kept) if kept else None,
             warn_of_repeated_start(group.spec, self._topics, history, explained),

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 from sluice.api.base import Condition, ConditionType
+from sluice.api.choices import DeletionPolicy
 from sluice.api.group import ConsumerGroupStatus
 from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key
@@ -19,6 +20,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import StepReport
 from sluice.plan.group.dead_letters import find_own_topic_problem
 from sluice.plan.group.readiness import Readiness, group_readiness
+from sluice.plan.group.snapshot_schedule import asks_for_snapshots
 from sluice.plan.group.start_positions import update_started_topics
 from sluice.plan.read_only import describe_pending_changes
 from sluice.plan.text import format_count
@@ -128,8 +130,9 @@ class StatusWriter:
         )
         postponed = self._waiting.pop(group.key, None)
         self._written.pop(group.key, None)
-        # Others rely on the names of snapshots in the status.
-        may_wait = not _is_urgent(group) and status.snapshots == group.status.snapshots
+        # People and the deletion of a group rely on the names of snapshots in the status.
+        needs_names = asks_for_snapshots(group) or group.spec.deletion_policy is DeletionPolicy.DELETE
+        may_wait = not _is_urgent(group) and (status.snapshots == group.status.snapshots or not needs_names)
         now = time.monotonic()
         if now > latest and may_wait:
             body = self._body_of(group)

@@ -32,9 +32,9 @@ class ObservedGroup:
         lags: lag in each partition of ``spec.topics`` that exists.
         verdict: whether the lag is within ``spec.lagObjective``; None without an objective.
         membership: state and members, up to a minute old; None if Kafka didn't tell. Ask again before acting on it.
-        finding: offsets that have vanished; only for a group with ``spec.snapshots`` that lacked some offset.
+        finding: offsets that have vanished; only for a group that lacked some offset.
         absent: whether the group didn't exist when the scan began, before any start position was committed.
-        metadata: the metadata of ``committed``; only for a group that uses snapshots.
+        metadata: the metadata of ``committed``.
         repartition_lags: lag in the repartition topics of Kafka Streams that aren't in ``spec.topics``.
     """
 

@@ -9,7 +9,7 @@ from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
 from sluice.engine.user.acls_and_quotas import wanted_acls
 from sluice.engine.user.adoption import record_principal
-from sluice.engine.user.secret import access_of, password_digest, record_applied, store_user_secret
+from sluice.engine.user.secret import access_of, password_digest, record_applied
 from sluice.engine.user.step_values import CredentialsStrategy
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.read_only import describe_pending_changes, is_read_only, user_changes
@@ -74,7 +74,7 @@ class FixedCredentials(CredentialsStrategy):
         digest = password_digest(self.access, self.cluster_id)
         if not has_external_credentials:
             applied_digest = digest if is_in_kafka else secret.applied
-            await store_user_secret(context, user, self.cluster, secret, self.access, self.cluster_id, applied_digest)
+            await self._store_secret(secret, self.access, applied_digest)
         if sets_password:
             await self.admin.upsert_scram(name, self.access.password or "", SCRAM)
             await record_applied(context, user, secret, digest)

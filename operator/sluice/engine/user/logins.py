@@ -27,7 +27,6 @@ from sluice.engine.user.secret import (
     access_of,
     certificate_of,
     password_digest,
-    store_user_secret,
 )
 from sluice.engine.user.step_values import CredentialsStrategy, UserWork
 from sluice.engine.user.user_provided_password import REREAD_SECONDS
@@ -169,9 +168,7 @@ class RotatingCredentials(CredentialsStrategy):
             if self.secret.body is not None:
                 await audit_password(self.context, self.cluster, self.admin, self.user, self.secret, issued.login)
             record = issued.model_dump_json(exclude_defaults=True)
-            await store_user_secret(
-                self.context, self.user, self.cluster, self.secret, access, self.cluster_id, None, record
-            )
+            await self._store_secret(self.secret, access, None, record)
         await self.admin.upsert_scram(issued.login, access.password or "", SCRAM)
 
     async def _find_due_rotation(self, issued: IssuedLogin) -> LoginReplacement | None:
@@ -247,9 +244,7 @@ class RotatingCredentials(CredentialsStrategy):
         secret = UserSecret(self.secret.name, None) if again else self.secret
         applied = password_digest(present.access, self.cluster_id) if present.access.password else None
         record = present.issued.model_dump_json(exclude_defaults=True)
-        await store_user_secret(
-            self.context, self.user, self.cluster, secret, present.access, self.cluster_id, applied, record
-        )
+        await self._store_secret(secret, present.access, applied, record)
         self._present = present
         self.access = present.access
 

@@ -36,6 +36,7 @@ from sluice.engine.user.fixed_credentials import FixedCredentials
 from sluice.engine.user.listener_marks import close_previous_listeners, open_own_listeners
 from sluice.engine.user.logins import UserLogins
 from sluice.engine.user.no_credentials import NoCredentials
+from sluice.engine.user.offset_reset import OffsetReset
 from sluice.engine.user.password_login_check import PasswordTrials
 from sluice.engine.user.renames import add_rename_advice, take_over_users
 from sluice.engine.user.revocation import REVOKED
@@ -89,6 +90,7 @@ class UserReconciler:
         self._open_access = OpenAccess(context)
         self._claims = NameClaims(context, self.kind)
         self._throttle = UserThrottle(context)
+        self._offset_reset = OffsetReset(context)
         self._trials = PasswordTrials(context)
         self._unused_periods = UnusedPeriods(context.index, self.kind)
 
@@ -174,6 +176,7 @@ class UserReconciler:
                 resources=users,
                 open_access=self._open_access,
                 unused_periods=self._unused_periods,
+                offset_reset=self._offset_reset,
             )
             return await run_steps(self._shared_steps(), scan)
 

@@ -15,7 +15,8 @@ from sluice.engine.runtime.steps import Scan
 from sluice.engine.user.acl_lockout import OpenAccess
 from sluice.engine.user.acls_and_quotas import apply_acl_changes
 from sluice.engine.user.broker_propagation_check import AclPropagation, LoginBrokers
-from sluice.engine.user.secret import UserSecret
+from sluice.engine.user.offset_reset import OffsetReset
+from sluice.engine.user.secret import UserSecret, store_user_secret
 from sluice.engine.user.unused_periods import UnusedPeriods
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
@@ -40,6 +41,7 @@ class UserScan(ClusterScan[User]):
 
     open_access: OpenAccess
     unused_periods: UnusedPeriods
+    offset_reset: OffsetReset
     cluster_id: str = field(init=False)
     observed: Mapping[Key, ObservedUser] = field(init=False)
     existing: ExistingAcls = field(default_factory=ExistingAcls)
@@ -110,6 +112,12 @@ class CredentialsStrategy(ABC):
     @abstractmethod
     async def finish(self) -> None:
         """End previous credentials that are due, and fill in ``work.status`` and ``work.notes``."""
+
+    async def _store_secret(
+        self, secret: UserSecret, access: ClientAccess, applied: str | None, login: str | None = None
+    ) -> None:
+        access = replace(access, reads_from_start=self.work.scan.offset_reset.reads_from_start(self.cluster, self.user))
+        await store_user_secret(self.context, self.user, self.cluster, secret, access, self.cluster_id, applied, login)
 
     def _set_status(self, **fields: Any) -> None:
         self.work.status = UserStatus(

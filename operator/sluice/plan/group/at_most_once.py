@@ -1,8 +1,8 @@
 """Offsets that have vanished in a topic with ``delivery: AtMostOnce``, where no record may be delivered twice.
 
-Nobody knows how far the group had come: a start position, a snapshot and the offsets that a deletion window has saved
-may all be behind its last commit. Only the end repeats nothing, so Sluice commits the end. To commit nothing would be
-worse, since consumers with ``auto.offset.reset=earliest`` would then repeat everything.
+Unless the last scan saw the offsets, nobody knows how far the group had come: a start position, a snapshot and the
+offsets that a deletion window has saved may all be behind its last commit. Only the end repeats nothing, so Sluice
+commits the end. Without a commit, consumers with ``auto.offset.reset=earliest`` would repeat everything.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -9,7 +9,9 @@ from sluice.api.choices import StartFrom
 from sluice.api.duration import milliseconds
 from sluice.api.group import ConsumerGroupSpec
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
+from sluice.api.objects import ConsumerGroup
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, RewoundOffsets, Snapshot
+from sluice.plan.group.snapshot_schedule import SAVE_INTERVAL
 from sluice.plan.group.start_positions import KnownTopics, partitions_of
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.text import describe_partitions, name_items
@@ -67,8 +69,7 @@ def with_finding(status: SnapshotsStatus, finding: OffsetFinding, now: datetime,
     """Record in the snapshots' status the message of a loss of offsets, and when an absent group was created again."""
     if finding.absent_at is not None and committed:
         status = status.model_copy(update={"active_at": finding.absent_at.replace(microsecond=0)})
-    lasts = bool(finding.lost) or finding.outdated
-    if finding.message and not (lasts and (status.last_loss or "").endswith(finding.message)):
+    if finding.message and (finding.restored or not (status.last_loss or "").endswith(finding.message)):
         status = status.model_copy(update={"last_loss": f"{format_time(now)}: {finding.message}"})
     return status
 
@@ -77,7 +78,8 @@ def add_previous_topic_ids(history: KnownTopics, finding: OffsetFinding | None) 
     """Add to a group's known topics those of its snapshot whose offsets aren't restored: its status may be lost."""
     if finding is None:
         return history
-    return replace(history, topic_ids={**finding.deleted_in, **finding.recreated, **history.topic_ids})
+    topic_ids = {**finding.deleted_in, **finding.recreated, **history.topic_ids}
+    return replace(history, topic_ids=topic_ids, is_deleted=bool(finding.deleted_in))
 
 
 def with_rewinds(snapshot: Snapshot, rewinds: Iterable[RewoundOffsets]) -> Snapshot:
@@ -115,9 +117,10 @@ def protected_topics(snapshot: Snapshot, listed: Collection[str], committed: Pos
     return sorted(topics)
 
 
-def is_snapshot_overdue(snapshot: Snapshot, schedule: SnapshotSchedule, now: datetime) -> bool:
-    """Whether scheduled snapshots are missing after this one, so that it may lack many commits."""
-    return now - datetime.fromisoformat(snapshot.taken_at) > 2 * timedelta(milliseconds=milliseconds(schedule.every))
+def is_snapshot_overdue(snapshot: Snapshot, schedule: SnapshotSchedule | None, now: datetime) -> bool:
+    """Whether snapshots may be missing after this one, so that it may lack many commits."""
+    interval = SAVE_INTERVAL if schedule is None else timedelta(milliseconds=milliseconds(schedule.every))
+    return now - datetime.fromisoformat(snapshot.taken_at) > 2 * interval
 
 
 def loss_since(snapshot: Snapshot, listed: Collection[str], committed: Positions, topics: Topics) -> OffsetLoss:
@@ -143,6 +146,20 @@ def vanished_topics(names: Iterable[str], history: KnownTopics, committed: Posit
         for name in names
         if name not in standing and name in topics and history.topic_ids.get(name) == topics[name].id
     ]
+
+
+def list_topics_without_start(
+    group: ConsumerGroup, history: KnownTopics, committed: Positions, topics: Topics
+) -> list[str]:
+    """Topics in which a start position would take the place of offsets that Sluice can't restore.
+
+    A person can ask for it: by deleting the group, as the offsets of share groups never expire, or by setting a time.
+    """
+    spec = group.spec
+    has_new_time = spec.start_position.from_ is StartFrom.TIME and group.generation != group.status.observed_generation
+    if history.is_deleted or spec.is_share or has_new_time:
+        return []
+    return vanished_topics(spec.topics, history, committed, topics)
 
 
 def needs_loss_notice(spec: ConsumerGroupSpec, status: SnapshotsStatus | None, *, can_commit: bool) -> bool:
@@ -173,11 +190,11 @@ def describe_restored_offsets(
         else ""
     )
     left_out += "".join(f". Also, {warning.text}" for warning in snapshot.warn_of_metadata())
+    source = f"snapshot {snapshot.name}{' and later offsets' if snapshot.rewound else ''}"
     return (
         f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, so Sluice is restoring them"
-        f" from snapshot {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The"
-        f" snapshot is {age} old, so the group will reprocess any records that it consumed after the"
-        f" snapshot{left_out}"
+        f" from {source if snapshot.name else 'its last check'}. These offsets are {age} old, so the group will"
+        f" reprocess any records that it consumed since then{left_out}"
     )
 
 
@@ -186,7 +203,7 @@ def describe_failed_restore(snapshot: Snapshot, lost: Positions, why: str) -> st
     return (
         f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, and Sluice can't restore them:"
         f" {why}. Consumers that start in these partitions use their auto.offset.reset. Stop the consumers, and rewind"
-        f" the group to snapshot:{snapshot.name}"
+        f" the group to {_describe_goal(snapshot)}"
     )
 
 
@@ -195,16 +212,22 @@ def describe_deleted_group(snapshot: Snapshot, active_at: datetime, retention: t
     return (
         f"someone deleted the offsets of group {snapshot.group}. They can't have expired, because the group was in use"
         f" after {format_time(active_at)}, and Kafka keeps offsets for {describe_duration(retention)}. The group"
-        f" starts like a new group. To get its offsets back, rewind it to snapshot:{snapshot.name}"
+        f" starts like a new group. To get its offsets back, rewind it to {_describe_goal(snapshot)}"
     )
 
 
-def describe_unsaved_offsets(names: Sequence[str]) -> str:
-    """The message about vanished offsets that the newest snapshot lacks."""
+def _describe_goal(snapshot: Snapshot) -> str:
+    return f"snapshot:{snapshot.name}" if snapshot.name else "the time at which it stopped reading"
+
+
+def describe_unsaved_offsets(names: Sequence[str], *, is_share: bool) -> str:
+    """The message about vanished offsets of which Sluice has no copy."""
+    if is_share:
+        return f"the group's offsets in {name_items('topic', names)} were deleted, so it starts there like a new group"
     return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and its newest snapshot "
-        "doesn't contain them, so the group starts there as if it were a new group. If the consumers should continue "
-        "from a different offset, rewind the group"
+        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and Sluice has no copy of"
+        " them, so the consumers' auto.offset.reset determines where they continue. To choose where, set"
+        " spec.startPosition to from: Time, with the time at which the consumers stopped reading"
     )
 
 
@@ -213,17 +236,4 @@ def describe_damaged_snapshots(names: Sequence[str], topic: str) -> str:
     return (
         f"Sluice can't read {name_items('snapshot', names)}, because another client has written to topic {topic}."
         " Sluice uses the group's other snapshots instead. Allow only Sluice to write to this topic"
-    )
-
-
-def describe_unprotected(names: Sequence[str], *, scheduled: bool) -> str:
-    """The message about lost offsets of a group that has no snapshot to restore them from."""
-    remedy = (
-        "There is no snapshot to restore them from: see the SnapshotsTaken condition"
-        if scheduled
-        else "To have expired offsets restored in the future, set spec.snapshots"
-    )
-    return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, so the group starts there "
-        f"as if it were a new group. {remedy}"
     )

@@ -111,9 +111,9 @@ def warn_of_member_starts(
         return None
     return (
         f"the group had members when {describe_partitions([place for place in added if place.topic in unsafe])}"
-        " appeared, so Sluice couldn't commit a start position there. Consumers with auto.offset.reset=latest, which"
-        " is the default, skip the records that arrive before they discover a new partition. Set"
-        " auto.offset.reset=earliest in the consumers. To read skipped records, rewind the group"
+        " appeared, so Sluice couldn't commit a start position there. Consumers with auto.offset.reset=earliest, as in"
+        " a User's Secret, miss nothing. With Kafka's default, they skip the records that arrive before they discover a"
+        " new partition. Set auto.offset.reset=earliest in these consumers. To read skipped records, rewind the group"
     )
 
 
@@ -151,8 +151,8 @@ def describe_recreated_topics(
         return None
     ids = ", ".join(topics[name].id for name in names[:3])
     return (
-        f"{name_items('topic', names, 'were')} deleted and created again (now with id {ids}). Sluice doesn't restore"
-        " the group's previous offsets there, because they refer to the deleted records"
+        f"{name_items('topic', names, 'were')} deleted and created again (now with id {ids}), or restored from an"
+        " archive. Sluice doesn't restore the group's previous offsets there, because they refer to other records"
     )
 
 

@@ -45,7 +45,7 @@ def group_readiness(
     why = (
         "startPosition.from is Client"
         if spec.start_position.from_ is StartFrom.CLIENT
-        else "the group has members, so Sluice can't commit a start position"
+        else "the group has members or has lost offsets, so Sluice commits no start position"
     )
     if spec.is_share:
         return Readiness(

@@ -99,7 +99,7 @@ def share_group_settings(spec: ConsumerGroupSpec, *, unstarted: bool) -> dict[st
         _DELIVERIES: share.delivery_count_limit,
         _LOCK_DURATION: share.lock_duration and milliseconds(share.lock_duration),
         _LOCKS: share.max_locks,
-        _ISOLATION: share.isolation_level and _LEVELS[share.isolation_level],
+        _ISOLATION: _LEVELS[share.isolation_level or IsolationLevel.READ_COMMITTED],
         DEAD_LETTER_TOPIC: spec.dead_letters and spec.dead_letters.topic,
     }
     return {key: str(value) for key, value in wanted.items() if value is not None}

@@ -16,8 +16,7 @@ OffsetMetadata = Mapping[TopicPartition, str]
 """The metadata that clients committed together with offsets. Offsets without any are left out."""
 _STEM_LENGTH: Final = 100
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9._-]")
-_NAME: Final = re.compile(r"(?P<stem>.+)-(?P<time>[12]\d{7}t\d{6}z)(?P<suffix>-manual|-[0-9a-f]{4})?", re.ASCII)
-_MANUAL: Final = "-manual"
+_NAME: Final = re.compile(r"(?P<stem>.+)-(?P<time>[12]\d{7}t\d{6}z)(?P<suffix>-manual|-auto|-[0-9a-f]{4})?", re.ASCII)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,7 +31,7 @@ class Snapshot:
     active_at: str | None = None
     """A time after which the group is known to have been in use; it tells deleted offsets from expired ones."""
     rewound: bool = False
-    """Whether positions were replaced by those of later Rewinds; such a snapshot is never stored."""
+    """Whether positions were replaced by later ones; such a snapshot is never stored."""
     metadata: OffsetMetadata = field(default_factory=dict)
     is_metadata_dropped: bool = False
     """Whether the metadata was too large to be stored."""
@@ -67,7 +66,12 @@ class SnapshotCause(StrEnum):
 
     SCHEDULE = "schedule"
     MANUAL = "manual"
+    AUTOMATIC = "automatic"
     REWIND = "Rewind"
+
+
+_SUFFIXES: Final = {SnapshotCause.SCHEDULE: "", SnapshotCause.MANUAL: "-manual", SnapshotCause.AUTOMATIC: "-auto"}
+_CAUSES: Final = {suffix: cause for cause, suffix in _SUFFIXES.items()}
 
 
 def snapshot_stem(group: str) -> str:
@@ -77,9 +81,8 @@ def snapshot_stem(group: str) -> str:
 
 
 def make_snapshot_name(group: str, time: datetime, cause: SnapshotCause) -> str:
-    """Name of a scheduled or manual snapshot."""
-    suffix = _MANUAL if cause is SnapshotCause.MANUAL else ""
-    return f"{snapshot_stem(group)}-{time.astimezone(UTC):%Y%m%dt%H%M%Sz}{suffix}"
+    """Name of a ConsumerGroup's snapshot."""
+    return f"{snapshot_stem(group)}-{time.astimezone(UTC):%Y%m%dt%H%M%Sz}{_SUFFIXES[cause]}"
 
 
 def snapshot_cause(name: str) -> SnapshotCause | None:
@@ -91,17 +94,22 @@ def snapshot_cause(name: str) -> SnapshotCause | None:
         datetime.fromisoformat(match["time"].upper())
     except ValueError:
         return None
-    return {None: SnapshotCause.SCHEDULE, _MANUAL: SnapshotCause.MANUAL}.get(match["suffix"], SnapshotCause.REWIND)
+    return _CAUSES.get(match["suffix"] or "", SnapshotCause.REWIND)
 
 
 def is_of_consumer_group(name: str) -> bool:
-    """Whether the name is that of a scheduled or manual snapshot, and not of one for a Rewind or deletion window."""
-    return snapshot_cause(name) in (SnapshotCause.SCHEDULE, SnapshotCause.MANUAL)
+    """Whether the name is that of a ConsumerGroup's snapshot, and not of one for a Rewind or deletion window."""
+    return snapshot_cause(name) in _SUFFIXES
+
+
+def is_in_history(name: str) -> bool:
+    """Whether a snapshot shows where its group was at a time. An automatic one is soon replaced, so it doesn't."""
+    return snapshot_cause(name) not in (None, SnapshotCause.AUTOMATIC)
 
 
 def parse_snapshot_stem(name: str) -> str:
-    """The part of a scheduled or manual snapshot's name that stands for the group id."""
-    return name.removesuffix(_MANUAL).rpartition("-")[0]
+    """The part of the name of a ConsumerGroup's snapshot that stands for the group id."""
+    return name.removesuffix("-manual").removesuffix("-auto").rpartition("-")[0]
 
 
 def snapshot_time(name: str) -> datetime:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
-from sluice.plan.group.snapshot import Snapshot, is_of_consumer_group, snapshot_cause
+from sluice.plan.group.snapshot import Snapshot, is_in_history, is_of_consumer_group
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import describe_duration, format_rfc3339, to_utc
@@ -42,7 +42,7 @@ def find_snapshot_by_time(
     if time > now:
         return NoSnapshot(f"snapshotAt.time ({format_rfc3339(time)}) is in the future: set an earlier time")
     # A deletion window's snapshot has one topic only.
-    own = sorted((s for s in candidates if s.group == wanted.group and snapshot_cause(s.name)), key=_taken)
+    own = sorted((s for s in candidates if s.group == wanted.group and is_in_history(s.name)), key=_taken)
     if not own:
         return NoSnapshot(
             f"group {wanted.group} has no snapshot in this namespace. Snapshots belong to the namespace of the group's"

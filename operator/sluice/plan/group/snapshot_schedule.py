@@ -26,12 +26,15 @@ NONE_OF_SHARE_GROUPS: Final = (
     "Sluice can't take snapshots of a share group, because share groups have no committed offsets"
 )
 _REQUEST_LENGTH: Final = 200
+SAVE_INTERVAL: Final = timedelta(days=1)
+"""Time between the automatic snapshots of a running group, whose offsets don't expire."""
+_IDLE_SAVE_INTERVAL: Final = timedelta(hours=1)
+"""Likewise for a group that commits without members, as Flink does."""
 
 
-def uses_snapshots(group: ConsumerGroup) -> bool:
-    """Whether a group has snapshots, or asks for some."""
-    asks = group.spec.snapshots is not None or bool(group.annotations.get(SNAPSHOT_ANNOTATION))
-    return asks or group.status.snapshots is not None
+def asks_for_snapshots(group: ConsumerGroup) -> bool:
+    """Whether a group has a schedule of snapshots, or has requested one."""
+    return group.spec.snapshots is not None or bool(group.annotations.get(SNAPSHOT_ANNOTATION))
 
 
 def recorded_snapshots(group: ConsumerGroup, cluster_id: str) -> SnapshotsStatus | None:
@@ -53,6 +56,16 @@ def periods_behind(schedule: SnapshotSchedule, kept: Sequence[str], now: datetim
         return None
     seconds = milliseconds(schedule.every) / 1000
     return int((now + LEAD).timestamp() // seconds - (snapshot_time(last) + LEAD).timestamp() // seconds)
+
+
+def is_save_due(status: SnapshotsStatus, positions: Positions, now: datetime, *, idle: bool, stopped: bool) -> bool:
+    """Whether a group without a schedule needs an automatic snapshot. ``stopped``: it has just become ``idle``."""
+    if not status.kept:
+        return bool(positions)
+    if offsets_hash(positions) == status.offsets_hash:
+        return False
+    is_old = abs(now - snapshot_time(status.kept[-1])) >= (_IDLE_SAVE_INTERVAL if idle else SAVE_INTERVAL)
+    return stopped or is_old or partitions_hash(positions) != status.partitions_hash
 
 
 def has_moved_back(before: Positions, committed: Positions) -> bool:
@@ -100,28 +113,21 @@ def with_listed_snapshots(status: SnapshotsStatus, names: Sequence[str], newest:
     return with_newest(listed, newest).model_copy(update={"active_at": active_at})
 
 
-def surplus_snapshots(kept: Sequence[str], schedule: SnapshotSchedule | None) -> list[str]:
+def surplus_snapshots(status: SnapshotsStatus, schedule: SnapshotSchedule | None) -> list[str]:
     """The snapshots to remove. Manual ones are counted apart, and without a schedule the scheduled ones stay."""
-    manual = [name for name in kept if snapshot_cause(name) is SnapshotCause.MANUAL]
-    scheduled = [name for name in kept if snapshot_cause(name) is SnapshotCause.SCHEDULE]
-    surplus = manual[:-MANUAL_KEPT]
+    manual = [name for name in status.kept if snapshot_cause(name) is SnapshotCause.MANUAL]
+    scheduled = [name for name in status.kept if snapshot_cause(name) is SnapshotCause.SCHEDULE]
+    automatic = [name for name in status.kept[:-1] if snapshot_cause(name) is SnapshotCause.AUTOMATIC]
+    # Stopping the consumers for a Rewind causes a snapshot, which must not replace the one that was recommended.
+    surplus = manual[:-MANUAL_KEPT] + [name for name in automatic if name not in (status.last_loss or "")]
     if schedule is not None:
         surplus += scheduled[: -schedule.keep]
     return surplus
 
 
-def with_activity(status: SnapshotsStatus, committed: Positions, *, members: bool) -> SnapshotsStatus:
-    """The status with a later ``active_at``, if the group has members and has committed since its newest snapshot.
-
-    Either alone proves nothing: Kafka counts from the last member's leaving for classic groups, and from each commit
-    for the others.
-    """
-    if not members or not committed or not status.kept or offsets_hash(committed) == status.offsets_hash:
-        return status
-    if partitions_hash(committed) != status.partitions_hash:  # the difference may be a loss, and no commit
-        return status
-    since = snapshot_time(status.kept[-1])
-    return status.model_copy(update={"active_at": max(since, status.active_at or since)})
+def with_activity(status: SnapshotsStatus, active_at: datetime | None) -> SnapshotsStatus:
+    """The status with this ``active_at``, unless it has a later one."""
+    return status.model_copy(update={"active_at": max(filter(None, (active_at, status.active_at)), default=None)})
 
 
 def partitions_hash(places: Iterable[TopicPartition]) -> str:

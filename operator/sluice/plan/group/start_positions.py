@@ -34,12 +34,14 @@ class KnownTopics:
         partitions: numbers of partitions that all its topics had, from the first scan on. Higher ones are new.
         unstarted: Kafka's ids of its other topics.
         restored: the topics whose ``partitions`` don't come from the status, but from `restored_starts`.
+        is_deleted: somebody has just deleted the group.
     """
 
     topic_ids: Mapping[str, str] = field(default_factory=dict)
     partitions: Mapping[str, int] = field(default_factory=dict)
     unstarted: Mapping[str, str] = field(default_factory=dict)
     restored: frozenset[str] = frozenset()
+    is_deleted: bool = False
 
 
 def read_started_topics(
@@ -66,6 +68,10 @@ class StartPlan:
         """All partitions that get a start position, sorted."""
         return sorted(self.earliest | self.latest | self.at_time)
 
+    def leave_out(self, places: Collection[TopicPartition]) -> StartPlan:
+        """The plan without these partitions."""
+        return StartPlan(*(part.difference(places) for part in (self.earliest, self.latest, self.at_time)))
+
     def move_to_end(self, places: Collection[TopicPartition]) -> StartPlan:
         """The plan in which these of its partitions start at their end."""
         return StartPlan(self.earliest.difference(places), self.latest.union(places), self.at_time.difference(places))
@@ -82,7 +88,7 @@ def plan_start(
 
     A partition that was added to a topic starts at its beginning, whatever the spec sets for the first start, and so
     does a topic that was created again: none of their records may be missed. In a partition that the group knew, it
-    has never committed, or its offset is gone: there the group starts as if for the first time, except in
+    has never committed, or its offset was deleted: there the group starts as if for the first time, except in
     the partitions that `kept_partitions` has found.
     """
     missing = frozenset(partitions_of(spec.topics, topics)).difference(committed)
