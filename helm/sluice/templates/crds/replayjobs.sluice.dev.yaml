@@ -2301,9 +2301,9 @@ spec:
                     additionalProperties:
                       type: string
                     type: object
-                    description: 'With `mode: Redrive` or `Dismiss`: for each partition, the offsets between its `start` and
-                      `end` that the plan leaves out, such as `3-5,9`. These dead letters are no longer waiting, or weren''t
-                      chosen.'
+                    description: 'For each partition, the offsets between its `start` and `end` that the plan leaves out,
+                      such as `3-5,9`: dead letters that are no longer waiting or weren''t chosen, or an archive''s gaps after
+                      the end time.'
                   partitions:
                     description: The range of each partition.
                     items:

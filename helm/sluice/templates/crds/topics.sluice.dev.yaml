@@ -533,6 +533,10 @@ spec:
                 description: Number of partitions with which Sluice created the topic for this object. Missing if the topic
                   was adopted or restored, or if an earlier release created it.
                 format: int64
+              expiredBefore:
+                format: date-time
+                type: string
+                description: Time before which records may have expired, before Sluice raised `retention.ms`.
               replicas:
                 type: integer
                 description: Number of replicas of each partition in Kafka.
