@@ -19,6 +19,5 @@ spec:
         target: payments-retry
     maxReplays: 3
     onUnroutable: Fail
-  provenance: Headers
   pace:
     recordsPerSecond: 500

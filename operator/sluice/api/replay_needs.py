@@ -7,8 +7,7 @@ COPY_NEEDS: Final = (
     "or Redrive"
 )
 REDRIVE_NEEDS: Final = (
-    "mode Redrive needs source, redrive and provenance: Headers (which counts how often a record was replayed), and "
-    "can't have target, rewind, skipPresent or ordering: SkipSuperseded"
+    "mode Redrive needs source and redrive, and can't have target, rewind, skipPresent or ordering: SkipSuperseded"
 )
 REWIND_NEEDS: Final = (
     "mode Rewind needs rewind, and copies nothing: remove source, target, redrive, select, headers, provenance, "

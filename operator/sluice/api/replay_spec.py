@@ -5,7 +5,7 @@ This module contains the spec. `sluice.api.replay` adds the status, which a list
 
 from enum import StrEnum
 
-from pydantic import Field, model_validator
+from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from sluice.api import replay_needs as needs
 from sluice.api.base import ClusterReference, Model, cel, rules
@@ -64,7 +64,7 @@ class ReplayJobSpec(Model):
             needs.REWIND_NEEDS,
         ),
         cel(
-            "self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && self.provenance == 'Headers' && "
+            "self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && "
             "!has(self.target) && !has(self.rewind) && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')",
             needs.REDRIVE_NEEDS,
         ),
@@ -83,7 +83,8 @@ class ReplayJobSpec(Model):
         ),
         cel(
             "has(self.select) == has(oldSelf.select) && has(self.headers) == has(oldSelf.headers) && "
-            "(!has(self.headers) || self.headers == oldSelf.headers) && self.provenance == oldSelf.provenance && "
+            "(!has(self.headers) || self.headers == oldSelf.headers) && "
+            "(self.mode == 'Redrive' || self.provenance == oldSelf.provenance) && "
             "self.excludeReplayed == oldSelf.excludeReplayed && has(self.skipPresent) == has(oldSelf.skipPresent) && "
             "(!has(self.skipPresent) || self.skipPresent == oldSelf.skipPresent) && has(self.validation) == "
             "has(oldSelf.validation) && (!has(self.validation) || self.validation == oldSelf.validation)",
@@ -208,12 +209,13 @@ class ReplayJobSpec(Model):
     headers: HeaderChanges | None = Field(default=None, description="Headers to remove or rename in the copies.")
     provenance: Provenance = Field(
         default=Provenance.NONE,
+        validate_default=True,
         description=(
             "Whether each copy gets headers that identify where it came from. `Headers` adds three headers, replacing "
             "any with the same names. `sluice-replay-job` is the ReplayJob's namespace/name, and its `runId` if set. "
             "`sluice-replay-count` is the number of times that the record was replayed. `sluice-replay-source` is the "
             "original topic/partition/offset. In a copy to another cluster, it is prefixed with the source cluster's "
-            "namespace/name and a slash."
+            "namespace/name and a slash. A Redrive always adds these headers."
         ),
     )
     validation: Validation | None = Field(
@@ -315,6 +317,12 @@ class ReplayJobSpec(Model):
         ),
     )
 
+    @field_validator("provenance")
+    @classmethod
+    def _mark_redriven_records(cls, provenance: Provenance, info: ValidationInfo) -> Provenance:
+        """A Redrive counts replays in these headers. Its hashes are the same whether or not its manifest says so."""
+        return Provenance.HEADERS if info.data.get("mode") is Mode.REDRIVE else provenance
+
     @model_validator(mode="after")
     def _fits_its_mode(self) -> ReplayJobSpec:
         self._check_parts_of_mode()
@@ -384,8 +392,7 @@ class ReplayJobSpec(Model):
 
     @property
     def _fits_redrive(self) -> bool:
-        unfit = self.skip_present or self.ordering is Ordering.SKIP_SUPERSEDED
-        return self.provenance is Provenance.HEADERS and not unfit
+        return self.skip_present is None and self.ordering is not Ordering.SKIP_SUPERSEDED
 
     @property
     def _fits_dismissal(self) -> bool:

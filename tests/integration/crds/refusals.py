@@ -221,14 +221,12 @@ REDRIVE: dict[str, Any] = {
     "mode": "Redrive",
     "source": {"topic": "orders-dlq"},
     "redrive": {"format": "Connect", "topics": [{"origin": "orders"}]},
-    "provenance": "Headers",
 }
 REFUSED_REDRIVES: list[tuple[str, Any, str]] = [
-    ("provenance", "None", "mode Redrive needs source, redrive and provenance: Headers"),
-    ("target", {"topic": "orders"}, "mode Redrive needs source, redrive and provenance: Headers"),
+    ("target", {"topic": "orders"}, "mode Redrive needs source and redrive"),
     ("validation", {"onInvalid": "DeadLetter", "deadLetterTopic": "orders"}, "can't be a source or a target"),
     ("validation", {"onInvalid": "DeadLetter", "deadLetterTopic": "orders-dlq"}, "can't be a source or a target"),
-    ("ordering", "SkipSuperseded", "mode Redrive needs source, redrive and provenance: Headers"),
+    ("ordering", "SkipSuperseded", "mode Redrive needs source and redrive"),
     ("mode", "Copy", "mode Copy needs source and target"),
     ("redrive.topics", [{"origin": "orders-dlq"}], "dead letters can't be sent to the topic that they are read from"),
     ("redrive.topics", [{"origin": "sluice-replay-ledger"}], "reserved for Kafka and Sluice"),

@@ -110,7 +110,6 @@ def test_values_are_held_to_the_schema_of_each_target_and_all_of_them_are_frozen
 @pytest.mark.parametrize(
     "values",
     [
-        {"provenance": "None"},
         {"redrive": None},
         {"target": {"topic": "t"}},
         {"ordering": "SkipSuperseded"},
@@ -119,7 +118,7 @@ def test_values_are_held_to_the_schema_of_each_target_and_all_of_them_are_frozen
 )
 def test_what_a_redrive_cannot_be_is_said(values: dict[str, Any]) -> None:
     said = {"mode": "Redrive", "target": None, "provenance": "Headers"}
-    with pytest.raises(ValidationError, match="mode Redrive needs source, redrive and provenance: Headers"):
+    with pytest.raises(ValidationError, match="mode Redrive needs source and redrive"):
         spec(**{**said, "redrive": {"format": "Connect", "topics": TOPICS}, **values})
 
 
