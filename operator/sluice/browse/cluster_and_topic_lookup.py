@@ -91,6 +91,22 @@ async def locate_cluster(kube: Kube, namespace: str, cluster: str | None, *, par
     )
 
 
+async def read_cluster_of(kube: Kube, namespace: str, kind: str, name: str | None) -> str | None:
+    """The cluster of the object ``[NAMESPACE/]NAME``, as ``NAMESPACE/NAME``; None if no such object can be read."""
+    if name is None:
+        return None
+    try:
+        body = await kube.get(API_VERSION, *parse_key(kind, name, namespace))
+    except ForbiddenError:
+        return None
+    return None if body is None else next((f"{key.namespace}/{key.name}" for key in clusters_of(body)), None)
+
+
+async def locate_cluster_for_user(kube: Kube, namespace: str, cluster: str | None, user: str | None) -> Key:
+    """As `locate_cluster`, but the cluster of ``--user`` comes before the namespace's only one."""
+    return await locate_cluster(kube, namespace, cluster or await read_cluster_of(kube, namespace, "User", user))
+
+
 async def _explain_no_cluster(kube: Kube, namespace: str, named: Key | None) -> str:
     if named is not None:
         return f"{named} doesn't exist"
@@ -101,13 +117,14 @@ async def _explain_no_cluster(kube: Kube, namespace: str, named: Key | None) -> 
 
 
 async def locate_topic(
-    kube: Kube, namespace: str, name: str, cluster: str | None, *, is_kafka_name: bool = False
+    kube: Kube, namespace: str, name: str, cluster: str | None, *, is_kafka_name: bool = False, user: str | None = None
 ) -> TopicPlace:
     """Resolve a name to a cluster, a topic in Kafka and, if there is one, its Topic object.
 
     ``name`` is first tried as the name of a Topic object in the namespace, and then as a name in Kafka. If several
     objects refer to the topic, its owner is preferred, even from another namespace. The topic doesn't have to exist.
-    With ``is_kafka_name``, an object with this name is ignored if its topic has another name.
+    With ``is_kafka_name``, an object with this name is ignored if its topic has another name. The cluster of the
+    ``user`` decides if the Topic objects don't.
 
     Raises `BrowseError` if the name is invalid or the cluster is ambiguous.
     """
@@ -116,12 +133,14 @@ async def locate_topic(
         raise BrowseError(f"{name!r} isn't the name of a topic: kubectl sluice topic list shows the names")
     in_namespace = await _find_in_namespace(kube, namespace, name, cluster_key, is_kafka_name=is_kafka_name)
     clusters = sorted({key for body in in_namespace for key in clusters_of(body)})
+    if len(clusters) > 1 and (of_user := await read_cluster_of(kube, namespace, "User", user)):
+        return await locate_topic(kube, namespace, name, of_user, is_kafka_name=is_kafka_name)
     if len(clusters) > 1:
         raise BrowseError(f"topic {name} is in {_name_clusters(clusters)}: choose one with --cluster")
     if clusters:
         cluster_key = clusters[0]
     elif cluster_key is None:
-        cluster_key = await locate_cluster(kube, namespace, None)
+        cluster_key = await locate_cluster_for_user(kube, namespace, None, user)
     return await _choose_topic_object(kube, cluster_key, name, in_namespace)
 
 

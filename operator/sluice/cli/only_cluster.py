@@ -40,23 +40,28 @@ def choose_leading_cluster(
     return choose_cluster(typed[0] if typed else None, namespace, context)
 
 
-def choose_cluster_reference(typed: str | None, namespace: str | None, context: str | None) -> str:
-    """The value of ``--cluster``, or else the only cluster as an object in the namespace would refer to it."""
+def choose_cluster_reference(
+    typed: str | None, namespace: str | None, context: str | None, group: str | None = None
+) -> str:
+    """The value of ``--cluster``, or else the ConsumerGroup's or the only cluster, as the namespace refers to it."""
     if typed is not None:
         return typed
-    cluster, namespace = _find_only_cluster("--cluster", namespace, context)
+    cluster, namespace = _find_only_cluster("--cluster", namespace, context, group)
     return cluster.name if cluster.namespace == namespace else f"{cluster.namespace}/{cluster.name}"
 
 
-def _find_only_cluster(parameter: str, namespace: str | None, context: str | None) -> tuple[Key, str]:
-    """The only cluster, and the namespace in which it was looked for."""
-    from sluice.browse.cluster_and_topic_lookup import locate_cluster
+def _find_only_cluster(
+    parameter: str, namespace: str | None, context: str | None, group: str | None = None
+) -> tuple[Key, str]:
+    """The cluster of the ConsumerGroup ``group`` or the only cluster, and the namespace in which it was looked for."""
+    from sluice.browse.cluster_and_topic_lookup import locate_cluster, read_cluster_of
     from sluice.browse.session import BrowseError
     from sluice.cli.kubernetes import with_kubernetes
 
     @with_kubernetes
     async def find(kube: Kube, namespace: str) -> tuple[Key, str]:
-        return await locate_cluster(kube, namespace, None, parameter=parameter), namespace
+        of_group = await read_cluster_of(kube, namespace, "ConsumerGroup", group)
+        return await locate_cluster(kube, namespace, of_group, parameter=parameter), namespace
 
     try:
         cluster, namespace = find(namespace, context)

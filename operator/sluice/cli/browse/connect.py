@@ -76,15 +76,16 @@ async def connect(
 async def _connect_by_kubernetes(
     stack: AsyncExitStack, flags: AccessFlags, action: KafkaAction, topic: str | None, is_kafka_name: bool
 ) -> Connected:
-    from sluice.browse.user_secret_access import locate_cluster, locate_topic, open_session
+    from sluice.browse.cluster_and_topic_lookup import locate_cluster_for_user
+    from sluice.browse.user_secret_access import locate_topic, open_session
     from sluice.cli.kubernetes import current_namespace, open_kubernetes
 
     namespace = flags.namespace or current_namespace(flags.context)
     kube = await stack.enter_async_context(open_kubernetes(flags.context))
     place = None
     if topic is not None:
-        place = await locate_topic(kube, namespace, topic, flags.cluster, is_kafka_name=is_kafka_name)
-    cluster = place.cluster if place else await locate_cluster(kube, namespace, flags.cluster)
+        place = await locate_topic(kube, namespace, topic, flags.cluster, is_kafka_name=is_kafka_name, user=flags.user)
+    cluster = place.cluster if place else await locate_cluster_for_user(kube, namespace, flags.cluster, flags.user)
     if flags.config is not None:
         session = await stack.enter_async_context(open_config_session(flags.config, flags.context, cluster))
     else:

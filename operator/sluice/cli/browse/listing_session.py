@@ -12,9 +12,10 @@ from typing import NamedTuple
 import typer
 
 from sluice.api.objects import Key
+from sluice.browse.cluster_and_topic_lookup import locate_cluster_for_user
 from sluice.browse.listings_sources import OBJECTS_ALONE
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
-from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, locate_cluster, locate_topic, open_session
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, locate_topic, open_session
 from sluice.cli.browse.connect import open_config_session
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.watch_flag import INTERVAL_SECONDS, keep_live
@@ -108,8 +109,9 @@ async def _locate(stack: AsyncExitStack, flags: AccessFlags, topic: str | None) 
     namespace = flags.namespace or current_namespace(flags.context)
     kube = await stack.enter_async_context(open_kubernetes(flags.context))
     if topic is None:
-        return ListingTarget(kube, None, namespace, await locate_cluster(kube, namespace, flags.cluster), "")
-    place = await locate_topic(kube, namespace, topic, flags.cluster)
+        cluster = await locate_cluster_for_user(kube, namespace, flags.cluster, flags.user)
+        return ListingTarget(kube, None, namespace, cluster, "")
+    place = await locate_topic(kube, namespace, topic, flags.cluster, user=flags.user)
     return ListingTarget(kube, None, namespace, place.cluster, place.name)
 
 

@@ -14,8 +14,8 @@ OfCluster = Annotated[
     typer.Option(
         "--cluster",
         metavar="[NAMESPACE/]NAME",
-        help="Name of the MessagingCluster. Defaults to the object's cluster, or to the only cluster that the "
-        "namespace uses.",
+        help="Name of the MessagingCluster. Defaults to the cluster of the object or of the User, or to the only "
+        "cluster that the namespace uses.",
     ),
 ]
 AsUser = Annotated[

@@ -178,8 +178,8 @@ def create(
     cluster: Annotated[
         str | None,
         typer.Option(
-            help="MessagingCluster to use, as NAME or NAMESPACE/NAME. Defaults to the only cluster that the namespace "
-            "uses."
+            help="MessagingCluster to use, as NAME or NAMESPACE/NAME. Defaults to the cluster of --dead-letters-of, "
+            "or to the only cluster that the namespace uses."
         ),
     ] = None,
     source: Annotated[str | None, typer.Option(help="Topic to read from.")] = None,
@@ -452,7 +452,7 @@ def create(
     )
     request = ReplayFlags(
         name=job,
-        cluster=choose_cluster_reference(cluster, namespace, context),
+        cluster=choose_cluster_reference(cluster, namespace, context, dead_letters_of),
         source=source,
         target=target,
         start=start,
