@@ -240,6 +240,7 @@ class ConditionType(StrEnum):
     WITHIN_ERROR_BUDGET = "WithinErrorBudget"
     STUCK = "Stuck"
     DEAD_LETTERS_WITHIN_LIMIT = "DeadLettersWithinLimit"
+    DEAD_LETTERS_KEPT = "DeadLettersKept"
     SHARE_SETTINGS_APPLIED = "ShareSettingsApplied"
     KEPT_UNTIL_CONSUMED = "KeptUntilConsumed"
     FLOOR_KEPT = "FloorKept"

@@ -142,6 +142,7 @@ class Reason(StrEnum):
     WITHIN_LIMIT = "WithinLimit"
     TOO_MANY_DEAD_LETTERS = "TooManyDeadLetters"
     DEAD_LETTERS_UNKNOWN = "DeadLettersUnknown"
+    DEAD_LETTERS_EXPIRE_EARLY = "DeadLettersExpireEarly"
     DEAD_LETTERS_DELETED = "DeadLettersDeleted"
     DEAD_LETTERS_DROPPED = "DeadLettersDropped"
     APPLIED = "Applied"

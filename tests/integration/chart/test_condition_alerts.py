@@ -66,6 +66,10 @@ REPORTED_IN_ANOTHER_WAY = {
     State("ConsumerGroup", "WithinErrorBudget", "False", "BudgetBurning"): (
         "SluiceConsumerGroupBudgetBurns and SluiceConsumerGroupBudgetBurnsFast read the burn rates."
     ),
+    State(
+        "ConsumerGroup", "DeadLettersKept", "False"
+    ): "It is about a setting. A loss fires SluiceConsumerGroupLostRecords.",
+    State("ConsumerGroup", "DeadLettersKept", "Unknown"): "As for False.",
     State("ConsumerGroup", "ShareSettingsApplied", "False"): "The group isn't ready: SluiceObjectNotReady.",
     State("Topic", "Archived", "False"): "SluiceArchiveIncomplete fires for the Archive that leaves the topic out.",
     State("Archive", "Stuck", "True"): "The Archive's Ready condition has the same reason: SluiceArchiveBehind.",

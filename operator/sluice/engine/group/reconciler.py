@@ -7,6 +7,7 @@ from sluice.api.base import Condition
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.backpressure import BackpressureStep
+from sluice.engine.group.dead_letter_retention import DeadLetterRetentionStep
 from sluice.engine.group.dead_letters import DeadLettersStep
 from sluice.engine.group.deleted_groups import sweep_deleted_groups, take_back_groups
 from sluice.engine.group.deletion import DeletionStep
@@ -58,6 +59,7 @@ def group_steps(context: Context, protection: OffsetProtection) -> list[GroupSte
         MembersStep(context),
         ShareSettingsStep(context),
         DeadLettersStep(context),
+        DeadLetterRetentionStep(context),
         LagReportStep(context),
         BackpressureStep(context),
         SnapshotStep(context, protection),

@@ -36,6 +36,7 @@ MEASURED_CONDITIONS: Final[Mapping[str, Sequence[ConditionType]]] = {
         ConditionType.LAG_WITHIN_OBJECTIVE,
         ConditionType.WITHIN_ERROR_BUDGET,
         ConditionType.DEAD_LETTERS_WITHIN_LIMIT,
+        ConditionType.DEAD_LETTERS_KEPT,
         ConditionType.SNAPSHOTS_TAKEN,
         ConditionType.OFFSETS_KEPT,
     ),

@@ -243,6 +243,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.CANNOT_SLOW: Advice(Severity.WARNING, "backpressure: producers may outrun the group, or fill a disk"),
     Reason.SLOWED: Advice(Severity.WARNING, "this User's producers, which Kafka slows"),
     Reason.TOO_MANY_DEAD_LETTERS: Advice(Severity.WARNING, "records that the group has failed to process"),
+    Reason.DEAD_LETTERS_EXPIRE_EARLY: Advice(Severity.WARNING, "redriving the dead letters of old records"),
     Reason.DEAD_LETTERS_UNKNOWN: Advice(Severity.WARNING, "the check of the group's dead-letter limits"),
     Reason.DEAD_LETTERS_DROPPED: Advice(
         Severity.ERROR, "dead letters: records that the group fails to process aren't written to the dead-letter topic"
@@ -324,7 +325,7 @@ _WITHOUT_EFFECT: Final = (ReplayPhase.REFUSED, ErasurePhase.REFUSED, ErasurePhas
 _TOPIC_CHECKS: Final = ("ReplicationFits", "WritersFit", "KeysFit")
 _PROBLEM_TESTS: Final[Mapping[str, Callable[[Body, Body], bool]]] = {
     "LagWithinObjective": lambda own, ready: own["status"] == "False" and own["reason"] != ready["reason"],
-    "DeadLettersWithinLimit": lambda own, _: own["status"] == "False",
+    **dict.fromkeys(("DeadLettersWithinLimit", "DeadLettersKept"), lambda own, _: own["status"] == "False"),
     "ClientsRestarted": lambda own, _: own["reason"] in TROUBLE,
     **dict.fromkeys(
         ("KeptUntilConsumed", "FloorKept", "CeilingKept", "OffsetsKept"),

@@ -454,7 +454,7 @@ def test_an_original_that_fits_only_when_it_is_compressed_keeps_its_codec():
     ("format_", "times", "expected"),
     [
         (SPRING, [("kafka_dlt-original-timestamp", n.to_bytes(8, "big")) for n in (1000, 5000)], 1000),
-        (SPRING, [("kafka_original-timestamp", (1000).to_bytes(8, "big"))], 1000),
+        (SPRING, [("kafka_original-timestamp", (1000).to_bytes(8, "big"))], 9000),  # it is of another failure
         (SPRING, [("kafka_dlt-original-timestamp", b"soon")], 9000),
         (SMALL_RYE, [("delayed-retry-original-timestamp", b"1000")], 1000),
         (SMALL_RYE, [], 9000),
