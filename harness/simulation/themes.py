@@ -5,6 +5,7 @@ from harness.simulation.subjects.access import ACCESS
 from harness.simulation.subjects.ages import AGES, DAYS
 from harness.simulation.subjects.applications import APPLICATIONS
 from harness.simulation.subjects.careless import CARELESS
+from harness.simulation.subjects.careless.groups import CARELESS_GROUPS
 from harness.simulation.subjects.cluster import ExternalCluster
 from harness.simulation.subjects.consumed_records import ConsumedRecords
 from harness.simulation.subjects.consumers import Consumers
@@ -112,6 +113,7 @@ THEMES = {
     "renamed_logins": RENAMED_LOGINS,
     "triage": TRIAGE,
     "careless": (ExternalCluster, ReplayWorkers, *CARELESS),
+    "careless_groups": (ExternalCluster, ReplayWorkers, *CARELESS_GROUPS),
 }
 LENGTHS = {
     "access": 3,
@@ -139,6 +141,7 @@ LENGTHS = {
     "applications": 8,
     "triage": 10,
     "careless": 3,
+    "careless_groups": 12,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 _SHARES = {
@@ -157,6 +160,7 @@ _SHARES = {
     "renamed_logins": 2,
     "triage": 2,
     "careless": 4,
+    "careless_groups": 8,
 }
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 

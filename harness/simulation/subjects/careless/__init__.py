@@ -15,7 +15,8 @@ next retention check. Only these effects, which somebody has requested or config
 - The target has ``LogAppendTime``, and replaces the timestamps.
 
 ``situations.py`` draws a situation, ``topics.py`` and ``values.py`` create it, and ``requests.py`` has what the user
-asks for. ``harms.py`` judges the result, and ``user.py`` has the subject.
+asks for. ``harms.py`` judges the result, ``refusals.py`` reads and counts refusals, and ``user.py`` has the
+subject. In ``groups``, the same user redrives, dismisses and rewinds.
 """
 
 from harness.simulation.subjects.careless.user import CarelessUser

@@ -2,19 +2,22 @@
 
 import itertools
 import random
-import re
-from typing import NamedTuple
 
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.careless.harms import COUNTED, DELETED_BY_CLIENT, PROMISES, SELECTED_TWICE, Inspection
+from harness.simulation.subjects.careless.refusals import (
+    RETENTION_CHECK_SECONDS,
+    Outcome,
+    count_outcome,
+    read_causes,
+    write_exceptions,
+)
 from harness.simulation.subjects.careless.requests import list_requests
 from harness.simulation.subjects.careless.situations import complete_situation, draw_situation
 from harness.simulation.subjects.careless.topics import DAY, TopicPair
 from harness.simulation.subjects.replays.workers import ENDED
 
-_OVERRIDES = {"ordering": "AcceptReordering", "runId": "anyway"}
-"""The causes of a refusal that aren't codes for ``accept``, by the field that overrides them."""
 _HARMS_OF_CAUSE = {
     "ShortRetention": {"expired"},
     "StartDeleted": {"deleted", DELETED_BY_CLIENT},
@@ -26,17 +29,8 @@ _HARMS_OF_CAUSE = {
     "ordering": {"reordered", SELECTED_TWICE},
 }
 """What a user agrees to by overriding each cause of a refusal."""
-_RETENTION_CHECK_SECONDS = 300
 _TRANSACTION_SECONDS = 10
 _PATIENCE_STEPS = 200
-
-
-class Outcome(NamedTuple):
-    """The end of a request. If it was refused for ``causes``, the rest describes the run that has overridden them."""
-
-    causes: frozenset
-    phase: str
-    harms: dict
 
 
 class CarelessUser(Subject):
@@ -63,7 +57,7 @@ class CarelessUser(Subject):
         for request in list_requests(self._topics, self._situation, simulation.now):
             outcome = self._request(request, earlier)
             self.outcomes.append(outcome)
-            self._count(outcome)
+            count_outcome(simulation.tallies, outcome, _HARMS_OF_CAUSE)
             if outcome.phase != "Completed" or outcome.harms:
                 break  # a second replay couldn't be judged by itself
             earlier = request
@@ -90,7 +84,7 @@ class CarelessUser(Subject):
                 self._violate("a replay completes, or is refused", attempt)
             return Outcome(causes, attempt.phase, {})
         self._topics.end_transaction()
-        simulation.skip(_RETENTION_CHECK_SECONDS, looks=1)
+        simulation.skip(RETENTION_CHECK_SECONDS, looks=1)
         harms = inspection.find_harms()
         agreed = {harm for cause in causes for harm in _HARMS_OF_CAUSE.get(cause, ())}
         for harm in sorted(harms.keys() - agreed - COUNTED):
@@ -105,27 +99,18 @@ class CarelessUser(Subject):
         return situation.by_key and topics.target_partitioner == "Custom" and "target" in situation.declared
 
     def _read_causes(self, attempt, overridden):
-        """The causes of a refusal, by the exceptions that its message offers."""
-        situation, message = self._situation, attempt.message
-        offered = re.search(r"spec\.accept: \[(.*?)\]", message)
-        listed = {*(offered[1].split(", ") if offered else ())}
-        if "AcceptReordering" in message:
-            listed.add("ordering")
-        if "with another spec.runId" in message:
-            listed.add("runId")
+        """The causes of a refusal, which must offer a way forward."""
+        listed = read_causes(attempt.message)
         if not listed - overridden:
             self._violate("a possible replay runs if its risks are accepted", attempt)
-        if "ShortRetention" in listed and situation.commit == "raises the retention":
+        if "ShortRetention" in listed and self._situation.commit == "raises the retention":
             self._violate("one commit can raise a retention and add a replay", attempt)
         return listed
 
     def _run(self, request, causes):
         """Apply the ReplayJob in place of an earlier one of its name, and play everybody's part until it has ended."""
         simulation, situation = self.simulation, self._situation
-        spec = request.write_spec(self._topics, situation)
-        spec |= {field: value for field, value in _OVERRIDES.items() if field in causes}
-        if codes := sorted(causes - _OVERRIDES.keys()):
-            spec["accept"] = codes
+        spec = request.write_spec(self._topics, situation) | write_exceptions(causes)
         if (previous := self._attempts.get(request.name)) and not simulation.workers.remove(previous):
             self._violate("a ReplayJob can be deleted", previous)
         attempt = self._attempts[request.name] = self._commit(request.name, merge_patch(spec, self._secret))
@@ -176,22 +161,6 @@ class CarelessUser(Subject):
                 self._topics.grow_target()
         if attempt.phase == "AwaitingApproval":
             simulation.annotate(attempt.key, {"sluice.dev/approve": attempt.status["plan"]["hash"]}, user="bob")
-
-    def _count(self, outcome):
-        """A refusal was harmless if the same request did no harm, and a cause was if it did none of that kind."""
-        counts, has_result = self.simulation.tallies, outcome.phase == "Completed"
-        counts["requests"] += 1
-        if outcome.phase == "Refused":
-            counts["refused as impossible"] += 1
-        elif outcome.causes:
-            counts["refused"] += 1
-            counts["refused, harmless"] += has_result and not outcome.harms
-            for cause in outcome.causes:
-                is_justified = not _HARMS_OF_CAUSE.get(cause, set()).isdisjoint(outcome.harms)
-                counts[f"refused for {cause}"] += 1
-                counts[f"refused for {cause}, harmless"] += has_result and not is_justified
-        else:
-            counts.update(f"completed with records {effect}" for effect in outcome.harms)
 
     def _violate(self, check, attempt, details=""):
         self.simulation.violate(check, f"{details}{attempt.spec} is {attempt.phase}: {attempt.words}")
