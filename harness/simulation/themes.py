@@ -141,7 +141,7 @@ LENGTHS = {
     "applications": 8,
     "triage": 10,
     "careless": 3,
-    "careless_groups": 12,
+    "careless_groups": 9,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 _SHARES = {

@@ -4,10 +4,12 @@ import itertools
 import random
 from typing import NamedTuple
 
-from harness.simulation.kafka import NewRecord
-from harness.simulation.subject import Subject, action, to_seconds
+from harness.replay_checks.dead_letters import write_dead_letter
+from harness.simulation.kafka import NewRecord, Record
+from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.careless.topics import DAY
 from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.consumers import METADATA_SECONDS
 from harness.simulation.subjects.contracts.model import HASHES
 from harness.simulation.subjects.replays.episodes import DEATHS
 from sluice.api.objects import Key
@@ -104,7 +106,7 @@ class Shop(Subject):
     def take_orders(self, count, hours=0):
         """The orders arrive after so many ``hours``."""
         if hours:
-            self.simulation.skip(hours * to_seconds("1h"), looks=1)
+            self.simulation.skip(hours * 3600, looks=1)
         self.write_orders(count)
         self.simulation.wait(5)
 
@@ -117,7 +119,7 @@ class Shop(Subject):
         simulation.edit(key, {"partitions": count, "allowPartitions": count})
         self._await(key)
         self.write_orders(CUSTOMERS)
-        simulation.skip(to_seconds("6m"), looks=1)
+        simulation.skip(METADATA_SECONDS, looks=1)
         simulation.requests.await_operator()
 
     def write_orders(self, count, age=0):
@@ -127,7 +129,10 @@ class Shop(Subject):
             number = next(self._numbers)
             chance = random.Random(f"order {self.simulation.seed} {number}")  # noqa: S311 - it has to be repeatable
             key, flaw = b"customer-%d" % chance.randrange(CUSTOMERS), chance.choice((*CAUSES, None, None))
-            order = NewRecord(key, b"%d" % number, (("flaw", flaw),) if flaw else (), kafka.now_ms() - age * 1000)
+            headers = (("flaw", flaw),) if flaw else ()
+            if chance.random() < 0.15:  # its producer has passed on the headers of a cart that once failed
+                _, _, headers, _ = write_dead_letter(self.format, "carts", 0, Record(7, key, b"", headers, 0, 0))
+            order = NewRecord(key, b"%d" % number, headers, kafka.now_ms() - age * 1000)
             kafka.produce(origin, self.place_key(origin, key), order)
 
     def place_key(self, topic, key):
