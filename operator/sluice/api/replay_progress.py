@@ -107,8 +107,7 @@ class ReplayProgress(Model):
         default=None,
         description=(
             "In a Redrive with filters or times: partitions in which the dead letters that were sent still count as "
-            "waiting. That happens if their offsets are too scattered to record, with `select.latestPerKey`, and if a "
-            "release before 0.6.0 ran a part of the Redrive."
+            "waiting, because release 0.6.0 or an earlier release ran a part of it, and didn't record their offsets."
         ),
     )
     checksum: int = Field(

@@ -75,8 +75,9 @@ class Start(Model):
         default=None,
         description=(
             "`Earliest` is the oldest record that is still in the partition. `Waiting`, which requires `mode: "
-            "Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled and that wasn't given up, "
-            "according to Sluice's ledger topic. The range also leaves out later dead letters that no longer wait."
+            "Redrive` or `Dismiss`, is the first dead letter that no Redrive has sent and that wasn't given up, "
+            "according to Sluice's ledger topic. With any other start, a Redrive also leaves out dead letters that no "
+            "longer wait, unless it accepts `CopiedBefore`."
         ),
     )
     ago: Ago | None = Field(

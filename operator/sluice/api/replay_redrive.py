@@ -88,7 +88,7 @@ class Redrive(Model):
         description=(
             "Maximum number of times that a record is replayed, which prevents endless loops. The count is kept in the "
             "header `sluice-replay-count`, which each replay with `provenance: Headers` increases. A record that has "
-            "reached the limit isn't sent again. It remains in the dead-letter topic, and is counted in "
+            "reached the limit isn't sent again. It remains waiting, and is counted in "
             "`status.progress.exhausted`."
         ),
     )
@@ -97,7 +97,7 @@ class Redrive(Model):
         description=(
             "What happens to a record whose headers don't identify its original topic, or refer to a topic that isn't "
             "in `topics`. With `Fail`, the replay fails at that record, and records that were already sent remain in "
-            "their targets. With `Skip`, the record remains in the dead-letter topic, and is counted in "
+            "their targets. With `Skip`, the record remains waiting, and is counted in "
             "`status.progress.unroutable` and shown in `status.progress.invalidRecords`."
         ),
     )

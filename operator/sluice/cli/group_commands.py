@@ -6,7 +6,7 @@ import typer
 
 from sluice.cli.browse.options import OfCluster
 from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds, reject_empty
-from sluice.cli.replay.selection_options import Accept, SkipUnroutable
+from sluice.cli.replay.selection_options import Accept, MaxReplays, SkipUnroutable
 
 JobName = Annotated[
     str | None,
@@ -138,13 +138,9 @@ def redrive(
         ),
     ] = False,
     skip_unroutable: SkipUnroutable = False,
+    max_replays: MaxReplays = None,
     records_per_second: Annotated[int | None, typer.Option(min=1, help="Maximum number of records per second.")] = None,
-    yes: Annotated[
-        bool,
-        typer.Option(
-            "--yes", "-y", help="Don't ask for confirmation, even if some dead letters would be sent a second time."
-        ),
-    ] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Don't ask for confirmation.")] = False,
     allow_repeats_in: Repeats = None,
     dry_run: DryRun = False,
     name: JobName = None,
@@ -155,7 +151,7 @@ def redrive(
     """Send a group's waiting dead letters back to the topics that they came from.
 
     To send back only some of the dead letters, use kubectl sluice replay create --dead-letters-of. Exits with code 0
-    if the dead letters were sent, or if none are waiting.
+    if the dead letters were sent or none are waiting, and with code 3 if some couldn't be sent and are still waiting.
     """
     from sluice.cli.group_redrive import fill_in_redrive, run_redrive
     from sluice.cli.replay.create import ReplayFlags
@@ -172,6 +168,7 @@ def redrive(
         accept=tuple(accept or ()),
         accept_reordering=accept_reordering,
         skip_unroutable=skip_unroutable,
+        max_replays=max_replays,
         records_per_second=records_per_second,
         allow_repeats_in=tuple(allow_repeats_in or ()),
     )

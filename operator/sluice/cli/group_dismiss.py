@@ -169,7 +169,7 @@ def _confirm(plan: ReplayPlan) -> bool:
 
 @with_kubernetes
 async def _try_dismissal(kube: Kube, manifest: Mapping[str, Any], _namespace: str) -> ReplayJob:
-    return await plan_dry_run(kube, manifest, whole=True)
+    return await plan_dry_run(kube, manifest)
 
 
 @with_kubernetes

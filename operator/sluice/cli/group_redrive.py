@@ -31,12 +31,9 @@ from sluice.cli.usage_errors_and_suggestions import (
 )
 from sluice.kube.client import Kube
 from sluice.plan.offset_ranges import OffsetRanges, RangesByPartition
-from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offsets
-from sluice.plan.replay.planning.redrive import warn_of_other_targets
 from sluice.plan.replay.planning.redrive_start_offsets import list_unsent_warnings
 from sluice.plan.text import format_count
-from sluice.plan.warnings.warning_codes import list_texts
 
 _MOST_COMMANDS: Final = 8
 """Above this number of commands, a plan with gaps is shown by one command for each partition."""
@@ -75,11 +72,7 @@ def run_redrive(
         print_tail_commands(plan, topic, f"--cluster {request.cluster} {where}")
     if request.dry_run:
         return print_trial(trial)
-    # Dead letters that would be sent a second time are printed with the question about them, by `may_create`.
-    # With --yes there is no such question, so they are printed here.
-    asked_about = find_repeats(plan) if plan and not yes else []
-    warnings = list_plan_warnings(trial) + list_texts(warn_of_other_targets(trial.spec))
-    print_warnings(warning for warning in dict.fromkeys(warnings) if warning not in asked_about)
+    print_warnings(list_plan_warnings(trial))
     if not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
         return 1
     return create_and_follow(request, namespace, context, yes=yes)
@@ -87,7 +80,7 @@ def run_redrive(
 
 @with_kubernetes
 async def _try_redrive(kube: Kube, request: ReplayFlags, namespace: str) -> ReplayJob:
-    return await try_redrive(make_trial_manifest(request, namespace), partial(plan_dry_run, kube, whole=True))
+    return await try_redrive(make_trial_manifest(request, namespace), partial(plan_dry_run, kube))
 
 
 def print_tail_commands(plan: ReplayPlan, topic: str, place_flags: str, *, is_part: bool = False) -> None:

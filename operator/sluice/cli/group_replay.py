@@ -73,7 +73,7 @@ def place_job(request: ReplayFlags, group: str, verb: str, cluster: Key, namespa
 @with_kubernetes
 async def try_replay(kube: Kube, request: ReplayFlags, namespace: str) -> ReplayJob:
     """Let the operator plan the replay as a dry run, and return that dry run."""
-    return await plan_dry_run(kube, make_trial_manifest(request, namespace), whole=True)
+    return await plan_dry_run(kube, make_trial_manifest(request, namespace))
 
 
 def make_trial_manifest(request: ReplayFlags, namespace: str) -> dict[str, Any]:

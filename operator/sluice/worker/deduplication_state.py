@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from sluice.api.choices import DeadLetterFormat
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
@@ -14,7 +15,7 @@ from sluice.worker.partition import BatchDestination, PartitionCopy
 from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.deduplication_hash_table import EntryBudget
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
-from sluice.worker.selection.record_rules import NO_RULES, RecordRules
+from sluice.worker.selection.record_rules import NO_RULES, RecordRules, RedriveRules
 from sluice.worker.selection.tombstones import TombstoneKeeper, learn_copies, learn_others
 from sluice.worker.source import BatchSource, SearchableSource
 
@@ -34,11 +35,12 @@ class SeenKeys:
         self._reached_for_deleted_keys: dict[TopicPartition, int] = {}
         self._knows_deleted_keys = False
 
-    def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
+    def of(self, source: TopicPartition, rules: RecordRules, redrive: RedriveRules | None = None) -> Deduplicator:
         """Deduplication state of a partition whose records follow ``rules``."""
         if source not in self._deduplicators:
             mark = f"{source.topic}/{source.partition}"
-            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take)
+            format_ = None if redrive is None else DeadLetterFormat(redrive.format)
+            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take, format_)
         return self._deduplicators[source]
 
     async def learn(

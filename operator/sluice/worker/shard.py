@@ -106,7 +106,9 @@ class Shard:
             position.require(owner, committed_as)
         source = TopicPartition(route.source, slice_.partition)
         rules = self._assignment.rules_of(slice_)
-        deduplicator = self._seen_keys.of(source, rules) if self._seen_keys is not None else None
+        deduplicator = (
+            self._seen_keys.of(source, rules, self._assignment.redrive) if self._seen_keys is not None else None
+        )
         if deduplicator is not None and deduplicator.needs_own:
             deduplicator.own |= position.producers
         # Slices that write to the same destination share one object for it.

@@ -187,11 +187,8 @@ def _build_redrive(
         placeholders.append("FORMAT")
     if found.start is None:
         words += ["--from", "Waiting"]
-        letters = "the matching dead letters that are still waiting"
-    else:
-        letters = "all matching dead letters in the range, even those that were already sent or given up"
     words += [*replay_flags, *list_place_flags(namespace, flags.context)]
-    advice = f"to send back {letters}, fill in {' and '.join(placeholders)}"
+    advice = f"to send back the matching dead letters that are still waiting, fill in {' and '.join(placeholders)}"
     if any(group.spec.is_share for group in groups):
         advice += ". For a share group, the filters apply to the original records, so check the result with --dry-run"
     return join_for_shell(words), f"{advice}:"

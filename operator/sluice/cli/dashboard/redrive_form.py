@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from typing import Any
 
+from pydantic import Field
+
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ConsumerGroup, parse
 from sluice.api.replay_plan import ReplayPlan
@@ -12,7 +14,6 @@ from sluice.cli.dashboard.replay_form import JobForm, ObjectName, build_from_fla
 from sluice.cli.redrive_trial import add_dead_letters, describe_none_waiting
 from sluice.cli.replay.create import ReplayFlags
 from sluice.kube.client import Kube
-from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive_start_offsets import list_unsent_warnings
 from sluice.plan.warnings.stored_warnings import read_warnings
 
@@ -22,6 +23,7 @@ class RedriveForm(JobForm):
 
     group: ObjectName
     accept_reordering: bool = False
+    max_replays: str = Field(default="", pattern="^[0-9]{0,4}$")
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,7 @@ async def build_redrive(kube: Kube, form: RedriveForm) -> RequestedRedrive:
         end=None,
         accept=form.accept,
         accept_reordering=form.accept_reordering,
+        max_replays=int(form.max_replays) if form.max_replays else None,
     )
     try:
         flags, topic = add_dead_letters(typed, group)
@@ -60,9 +63,9 @@ async def build_redrive(kube: Kube, form: RedriveForm) -> RequestedRedrive:
 
 
 def judge_redrive(plan: ReplayPlan, topic: str) -> dict[str, Any]:
-    """Whether there is anything to send, and whether the person has to agree to dead letters that are sent again."""
+    """The fields that replace the plan on the page if there is nothing to send."""
     if not plan.offsets:
         unsent = list_unsent_warnings(plan)
         warnings = [warning for warning in read_warnings(plan) if warning.text in unsent]
         return {"noneWaiting": describe_none_waiting(plan, topic), "warnings": view_warnings(warnings)}
-    return {"repeats": bool(find_repeats(plan))}
+    return {}

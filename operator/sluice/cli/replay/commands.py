@@ -166,7 +166,8 @@ def plan(
 def watch(job: Job, namespace: Namespace = None, context: Context = None) -> None:
     """Show a replay's progress until it finishes.
 
-    The exit code is 0 if the replay completed, and 1 if it failed, was refused or was cancelled.
+    The exit code is 0 if the replay completed, and 1 if it failed, was refused or was cancelled. It is 3 if a Redrive
+    completed, but couldn't send some dead letters, which are still waiting.
     """
     from sluice.cli.replay.watch import run_watch
 
@@ -232,8 +233,7 @@ def create(
             metavar="GROUP",
             help=(
                 "Send this ConsumerGroup's dead letters back. Only the waiting dead letters are sent, unless you set "
-                "--from or --to. The ConsumerGroup provides the defaults for --redrive "
-                "and --topic."
+                "--from and --accept CopiedBefore. The ConsumerGroup provides the defaults for --redrive and --topic."
             ),
         ),
     ] = None,
@@ -270,8 +270,8 @@ def create(
             "--yes",
             "-y",
             help=(
-                "Don't ask for confirmation. A script needs this flag for a Rewind that skips unread records, or a "
-                "Redrive that sends dead letters a second time. It accepts no risk for which Sluice refuses a replay."
+                "Don't ask for confirmation. A script needs this flag for a Rewind that skips unread records. It "
+                "accepts no risk for which Sluice refuses a replay."
             ),
         ),
     ] = False,
@@ -284,6 +284,7 @@ def create(
         ),
     ] = False,
     skip_unroutable: selects.SkipUnroutable = False,
+    max_replays: selects.MaxReplays = None,
     wait: Annotated[
         int | None,
         typer.Option(
@@ -484,6 +485,7 @@ def create(
         only_forward=only_forward,
         partitions=tuple(partition or ()),
         skip_unroutable=skip_unroutable,
+        max_replays=max_replays,
     )
     raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
 

@@ -24,7 +24,6 @@ from sluice.cli.replay.plan_output import describe_after_phase, list_plan_warnin
 from sluice.cli.replay.prompts import (
     has_verdict,
     may_create,
-    print_other_targets,
     print_warnings,
     read_first_verdict,
     try_before_creating,
@@ -104,6 +103,7 @@ class ReplayFlags:
     by_key: bool = False
     partitions: tuple[int, ...] = ()
     skip_unroutable: bool = False
+    max_replays: int | None = None
     only_forward: bool = False
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
@@ -122,7 +122,7 @@ def run_create(
 
     The code is 1 if the replay isn't created, or is known to be refused. It is 2 if a filter is empty.
 
-    ``yes`` skips the prompts about skipped records and repeated dead letters. ``has_warned`` means that the caller
+    ``yes`` skips the prompt about skipped records. ``has_warned`` means that the caller
     prints the plan's warnings, so this function doesn't.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
@@ -136,8 +136,6 @@ def run_create(
         typer.echo(note, err=True)
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
-        if not has_warned:
-            print_other_targets(ReplayJobSpec.model_validate(body["spec"]))
         return asyncio.run(_create(request, body, context, yes=yes, has_warned=has_warned))
     return _print_manifest(request, output, namespace)
 
@@ -215,7 +213,7 @@ def _report_creation(
         return 0
     if job is not None:
         warn_if_missing(job)
-    if job is not None and job.spec.mode is Mode.COPY:  # the warnings of other modes came from their dry runs
+    if job is not None and job.spec.mode is not Mode.REWIND:  # a Rewind's warnings came from its dry run
         print_warnings(map(add_flag_names, list_plan_warnings(job)))
     doubt = " The operator may still refuse it." if is_unchecked else ""
     typer.echo(f"{request.name}: created.{doubt} To follow its progress, run kubectl sluice replay watch {there}")
@@ -337,8 +335,9 @@ def _check_flags_of_mode(request: ReplayFlags) -> None:
         raise ValueError("--schema and --migration work only for a copy: leave them out")
     if not is_copy and request.by_key:
         raise ValueError("--by-key works only for a copy: leave it out")
-    if request.redrive is None and request.skip_unroutable:
-        raise ValueError("--skip-unroutable works only with --dead-letters-of or --redrive: leave it out")
+    if request.redrive is None and (request.skip_unroutable or request.max_replays is not None):
+        name = "--skip-unroutable" if request.skip_unroutable else "--max-replays"
+        raise ValueError(f"{name} works only with --dead-letters-of or --redrive: leave it out")
     of_rewind = {
         "--only-back": request.only_back,
         "--only-forward": request.only_forward,
@@ -410,6 +409,8 @@ def _redrive_spec(request: ReplayFlags, form: str) -> dict[str, Any]:
     redrive: dict[str, Any] = {"format": form, "topics": topics}
     if request.skip_unroutable:
         redrive["onUnroutable"] = "Skip"
+    if request.max_replays is not None:
+        redrive["maxReplays"] = request.max_replays
     return {"mode": "Redrive", "source": source | _range_spec(request), "redrive": redrive}
 
 

@@ -35,7 +35,10 @@ class ReplayCreateCommand(CommandWithOptionGroups):
         ("Options for schemas and validation", ("--schema", "--migration", "--on-invalid", "--samples")),
         ("Options for speed", ("--parallelism", "--records-per-second", "--bytes-per-second")),
         ("Options for moving a consumer group (Rewind)", ("--rewind", "--only-back", "--only-forward", "--wait")),
-        ("Options for sending dead letters back (Redrive)", ("--dead-letters-of", "--redrive", "--skip-unroutable")),
+        (
+            "Options for sending dead letters back (Redrive)",
+            ("--dead-letters-of", "--redrive", "--skip-unroutable", "--max-replays"),
+        ),
         (
             "Options for previewing, confirming and repeating",
             ("--dry-run", "--output", "--accept", "--yes", "--run-id"),

@@ -18,6 +18,7 @@ FLAG_OF_SETTING: Final = {
     "spec.allowRepeatsIn": "--allow-repeats-in",
     "spec.parallelism": "--parallelism",
     "spec.redrive.format": "--redrive",
+    "spec.redrive.maxReplays": "--max-replays",
     "spec.rewind.onExpired": "--skip-expired",
     "spec.rewind.onlyBack": "--only-back",
     "spec.rewind.onlyForward": "--only-forward",

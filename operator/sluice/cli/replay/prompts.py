@@ -1,4 +1,4 @@
-"""Prompts before a Rewind or a Redrive: may records be skipped or sent twice?
+"""The dry runs of commands, and the prompt before a Rewind that may skip records.
 
 Offsets are in Kafka, which this command may not reach. The operator reaches it: a dry run, created and deleted here,
 shows what a replay would do.
@@ -23,12 +23,8 @@ from sluice.cli.replay.plan_output import describe_ready, format_plan, list_plan
 from sluice.cli.usage_errors_and_suggestions import is_interactive
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.replay.planning.duplicate_warnings import find_repeats
-from sluice.plan.replay.planning.redrive import warn_of_other_targets
-from sluice.plan.replay.range_parsing import WAITING
 from sluice.plan.replay.rewind.descriptions import describe_skips
 from sluice.plan.replay.rewind.direction import apply_direction
-from sluice.plan.warnings.warning_codes import list_texts
 
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0
@@ -37,34 +33,14 @@ _POLL_SECONDS: Final = 0.5
 _MISSING: Final = (Reason.TOPIC_NOT_FOUND, Reason.CLUSTER_NOT_FOUND, Reason.ARCHIVE_NOT_FOUND)
 _TTL_SECONDS: Final = 60
 """Seconds after which the operator deletes a dry run that this command couldn't delete any more."""
-_DRY_RUN_FIELDS: Final = (
-    "clusterRef",
-    "mode",
-    "source",
-    "target",
-    "redrive",
-    "rewind",
-    "runId",
-    "allowRepeatsIn",
-    "accept",
-)
 
 
-async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False) -> ReplayJob:
-    """Create a dry run of the manifest ``body``, wait for its plan or refusal, delete it, and return its last state.
-
-    With ``whole``, the dry run has the complete spec. Otherwise it has only the fields that decide the range, and
-    accepts reordering.
-    """
+async def plan_dry_run(kube: Kube, body: Mapping[str, Any]) -> ReplayJob:
+    """Create a dry run of the manifest ``body``, wait for its plan or refusal, delete it, and return its last state."""
     name = f"{body['metadata']['name'][:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
     annotations = {DRY_RUN_OF: body["metadata"]["name"]}
     metadata = {"namespace": body["metadata"]["namespace"], "name": name, "annotations": annotations}
-    spec = {field: value for field, value in body["spec"].items() if whole or field in _DRY_RUN_FIELDS}
-    spec |= {"dryRun": True, "ttlSecondsAfterFinished": _TTL_SECONDS}
-    if spec.get("mode") != Mode.REWIND and not whole:
-        spec["ordering"] = "AcceptReordering"
-    if spec.get("mode") == Mode.REDRIVE:
-        spec["provenance"] = "Headers"
+    spec = {**body["spec"], "dryRun": True, "ttlSecondsAfterFinished": _TTL_SECONDS}
     await kube.create({**body, "metadata": metadata, "spec": spec})
     try:
         until = time.monotonic() + _PLAN_SECONDS
@@ -94,32 +70,25 @@ def _has_plan_or_obstacle(job: ReplayJob) -> bool:
 async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -> ReplayJob | None:
     """Run the manifest ``body`` as a dry run for `may_create` to judge. Returns None if no dry run is needed.
 
-    A Redrive and a Rewind that may skip records always need one, because its result can prevent their creation. Other
-    Rewinds get one only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
+    A Rewind that may skip records always needs one, because its result can prevent its creation. Other Rewinds get one
+    only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
     """
     spec = body["spec"]
-    may_ask = may_skip_records(spec) or spec.get("mode") == Mode.REDRIVE
     shows_warnings = spec.get("mode") == Mode.REWIND and is_interactive() and not has_warned
-    return await plan_dry_run(kube, body) if may_ask or shows_warnings else None
+    return await plan_dry_run(kube, body) if may_skip_records(spec) or shows_warnings else None
 
 
 def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> bool:
     """Return whether to create the manifest ``body``, given its dry run ``job``.
 
-    The user is asked if records would be skipped or sent twice. The dry run's other warnings are printed, unless the
+    The user is asked if records would be skipped. Otherwise the dry run's warnings are printed, unless the
     caller does that (``has_warned``).
     """
     if may_skip_records(body["spec"]) and _is_skipping(job):
         return _confirm_skips(job, body)  # which shows the whole plan
     if not has_warned:
-        # Repeated records are printed with the question about them, and other targets by `print_other_targets`.
-        printed_elsewhere = set(list_texts(warn_of_other_targets(job.spec)))
-        if job.status.plan:
-            printed_elsewhere.update(find_repeats(job.status.plan))
-        print_warnings(
-            add_flag_names(warning) for warning in list_plan_warnings(job) if warning not in printed_elsewhere
-        )
-    return job.spec.mode is not Mode.REDRIVE or _confirm_dead_letters(job, body)
+        print_warnings(map(add_flag_names, list_plan_warnings(job)))
+    return True
 
 
 async def read_first_verdict(kube: Kube, body: Mapping[str, Any]) -> ReplayJob | None:
@@ -200,47 +169,3 @@ def print_warnings(warnings: Iterable[str]) -> None:
     """Print warnings of a plan to stderr."""
     for warning in warnings:
         typer.echo(f"warning: {warning}", err=True)
-
-
-def print_other_targets(spec: ReplayJobSpec) -> None:
-    """Warn if a Redrive uses up dead letters without sending them back."""
-    print_warnings(list_texts(warn_of_other_targets(spec)))
-
-
-def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
-    """Return whether to create the Redrive ``body``, given its dry run ``job``.
-
-    If it may send dead letters a second time, the user has to agree. Without a terminal, the result is then False.
-    """
-    spec = body["spec"]
-    name = body["metadata"]["name"]
-    starts_at_waiting = spec["source"]["range"]["from"].get("at") == WAITING
-    if job.status.plan is None:
-        if starts_at_waiting or job.status.phase in ENDED:
-            return True  # the Redrive's own condition says why it waits or is refused
-        lines = [f"Sluice can't determine whether dead letters would be sent a second time: {describe_ready(job)}"]
-    else:
-        lines = find_repeats(job.status.plan)
-    if not lines:
-        return True
-    for line in lines:
-        typer.echo(f"{name}: {line}", err=True)
-    if is_interactive():
-        return typer.confirm("Create the Redrive anyway?", err=True)
-    if not starts_at_waiting:
-        how_to_skip = f"set --from {WAITING}"
-    elif group := spec["source"].get("deadLettersOf"):  # group redrive has no --from
-        namespace = body["metadata"]["namespace"]
-        # Unsent dead letters may lie between the sent ones, so --through would give up too many.
-        how_to_skip = (
-            f"first give up only those with kubectl sluice group dismiss {group} --only POSITIONS -n {namespace}, and "
-            "then add --yes. Each record that was sent has its position in the header sluice-replay-source"
-        )
-    else:
-        how_to_skip = "leave them out with a filter or a later --from"
-    typer.echo(
-        f"{name}: not created, because dead letters may be sent a second time. To accept that, add --yes; to skip "
-        f"them, {how_to_skip}",
-        err=True,
-    )
-    return False

@@ -86,13 +86,22 @@ Accept = Annotated[
         ),
     ),
 ]
+MaxReplays = Annotated[
+    int | None,
+    typer.Option(
+        min=1,
+        max=1000,
+        help="Send only dead letters that have been replayed fewer times than this. The others remain waiting. "
+        "Default: 3.",
+    ),
+]
 SkipUnroutable = Annotated[
     bool,
     typer.Option(
         "--skip-unroutable",
         help=(
             "Skip dead letters whose headers identify no origin, or an origin that the Redrive doesn't include. "
-            "Without this flag, the Redrive fails at the first such record."
+            "They remain waiting. Without this flag, the Redrive fails at the first such record."
         ),
     ),
 ]

@@ -23,6 +23,7 @@ from sluice.cli.usage_errors_and_suggestions import list_place_flags
 from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
+from sluice.plan.replay.handled_dead_letters import count_unsent
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, is_undo_pending
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
@@ -34,11 +35,13 @@ _COMPLETED: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
 
 
 def run_watch(name: str, namespace: str | None, context: str | None) -> int:
-    """Follow a replay to its end; return exit code 0 if it has succeeded."""
+    """Follow a replay to its end; return exit code 0 if it has succeeded, or 3 if it couldn't send dead letters."""
     ended = _watch(name, namespace, context)
     print_lines(*describe_unevaluated(ended, context), add_flag_names(describe_ending(ended)))
     print_retry_note(ended, shlex.join(list_place_flags(ended.namespace, context)))
-    return 0 if has_succeeded(ended) else 1
+    if not has_succeeded(ended):
+        return 1
+    return 3 if count_unsent(ended.spec, ended.status.progress) else 0
 
 
 def has_succeeded(job: ReplayJob) -> bool:

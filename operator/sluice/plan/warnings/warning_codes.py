@@ -72,7 +72,6 @@ class WarningCode(StrEnum):
     TIMESTAMPS_REPLACED = "TimestampsReplaced", Weight.HARM
     KEYS_SPLIT = "KeysSplit", Weight.HARM
     PARTITION_NUMBERS_KEPT = "PartitionNumbersKept", Weight.NOTE
-    PRODUCER_MAY_BE_ACTIVE = "ProducerMayBeActive", Weight.HARM
     REPEATS_ALLOWED = "RepeatsAllowed", Weight.HARM
     TIMESTAMPS_REJECTED = "TimestampsRejected", Weight.FAILURE
     KEYS_REQUIRED = "KeysRequired", Weight.FAILURE

@@ -11,14 +11,15 @@ from typing import Any, Final
 
 import numpy as np
 
-from sluice.api.choices import SchemaFormat
+from sluice.api.choices import DeadLetterFormat, SchemaFormat
 from sluice.api.replay_marks import SOURCE_HEADER
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
-from sluice.kafka.records.headers import last_values
+from sluice.kafka.records.headers import last_values, read_headers
 from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import MAGIC, PREFIX
 from sluice.schema.schema import Schema
+from sluice.worker.selection.dead_letter_origin import read_origin
 from sluice.worker.selection.decode_by_schema_version import apply_each, compile_versions, parse_json
 from sluice.worker.selection.deduplication_hash_table import (
     LOWEST,
@@ -62,8 +63,11 @@ class Deduplicator:
     ``scanned``: how far the target has been read (None: not yet).
     """
 
-    def __init__(self, rules: RecordRules, source: str, take: Callable[[int], None]) -> None:
-        """``take`` charges stored entries to the worker's budget."""
+    def __init__(
+        self, rules: RecordRules, source: str, take: Callable[[int], None], format_: DeadLetterFormat | None = None
+    ) -> None:
+        """``take`` charges stored entries to the worker's budget. ``format_`` is set for dead letters."""
+        self._format = format_
         self._place = f"{rules.origin}{source}/".encode()
         self._matcher = compile_matcher(rules)
         self._identity = make_id_reader(rules) if rules.skip_present else None
@@ -101,8 +105,17 @@ class Deduplicator:
     def learn_range(self, columns: RecordColumns, wanted: Mask) -> None:
         """Remember each key's last offset among the ``wanted`` records of the range. Raises as `EntryBudget.take`."""
         if self._latest is not None:
-            keyed, hashes = hash_keyed_records(columns, wanted)
+            keyed, hashes = self._hash_keys(columns, wanted)
             self._latest.add(hashes, columns.offsets[keyed])
+
+    def _hash_keys(self, columns: RecordColumns, among: Mask) -> tuple[Ints, Ints]:
+        """As `hash_keyed_records`, but a dead letter doesn't replace one with the same key from another topic."""
+        keyed, hashes = hash_keyed_records(columns, among)
+        if self._format is None:
+            return keyed, hashes
+        places = zip(*(one[keyed].tolist() for one in (columns.headers_at, columns.ends, columns.counts)), strict=True)
+        origins = (read_origin(self._format, columns.data, read_headers(columns.data, *place)) for place in places)
+        return keyed, hashes ^ np.array([hash(origin and origin.topic) for origin in origins], np.int64)
 
     def learn_tombstones(self, columns: RecordColumns, in_range: Mask) -> None:
         """Remember the keys that the records ``in_range`` delete. Raises as `EntryBudget.take`."""
@@ -148,7 +161,7 @@ class Deduplicator:
         """
         nothing = np.zeros(len(columns), np.bool_)
         if self._latest is not None:
-            keyed, hashes = hash_keyed_records(columns, wanted)
+            keyed, hashes = self._hash_keys(columns, wanted)
             wanted = nothing.copy()
             wanted[keyed] = self._latest.largest(hashes) == columns.offsets[keyed]
         present = nothing

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 
 from sluice.api.choices import Framing
-from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
+from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER, parse_replay_count
 from sluice.kafka.records.codec import ByteRanges, Ints, numbered_texts
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, encode_header, header_prefix, prefix_length, read_headers
@@ -18,12 +18,11 @@ from sluice.worker.selection.record_rules import RecordRules
 
 MARKS: Final = frozenset(name.encode() for name in (JOB_HEADER, COUNT_HEADER, SOURCE_HEADER))
 _COUNT: Final = COUNT_HEADER.encode()
-_MOST_DIGITS: Final = 9
 
 
 def count_replays(data: bytes, headers: Sequence[Header]) -> int:
     """Number of times that a record was replayed, according to its marks."""
-    return max((_number(data[h.begin : h.end]) for h in headers if h.name == _COUNT), default=0)
+    return max((parse_replay_count(data[h.begin : h.end]) for h in headers if h.name == _COUNT), default=0)
 
 
 class HeaderEdit:
@@ -112,7 +111,7 @@ class HeaderEdit:
         for name, size_at, begin, end, _ in headers:
             if self._marks and name in MARKS:  # checked first, so that dropping all headers keeps the count
                 if name == _COUNT:
-                    previous_count = max(previous_count, _number(data[begin:end]))
+                    previous_count = max(previous_count, parse_replay_count(data[begin:end]))
                 continue
             if name in self._drop or (name.startswith(self._prefixes) and name not in self._rename):
                 continue
@@ -139,8 +138,3 @@ def _each(made: Callable[[int], bytes], numbers: Ints) -> ByteRanges:
         return ByteRanges.table([made(lowest)], np.zeros_like(numbers))
     different, which = np.unique(numbers, return_inverse=True)
     return ByteRanges.table([made(number) for number in different.tolist()], which)
-
-
-def _number(value: bytes) -> int:
-    """Value of a count; 0 if it is unreadable."""
-    return int(value) if value.isdigit() and len(value) <= _MOST_DIGITS else 0

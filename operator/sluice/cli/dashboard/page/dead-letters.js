@@ -5,7 +5,7 @@ import { topicLink } from "./listings.js";
 import { planner, plannerOutcome, suggestName } from "./planner.js";
 import { address, remember, route } from "./state.js";
 import { liveDeadLetterGroups } from "./waiting.js";
-import { button, card, checkbox, count, facts, note, pill, sentence, visible } from "./widgets.js";
+import { button, card, checkbox, count, facts, field, note, pill, sentence, visible } from "./widgets.js";
 
 /** A card for each group whose dead letters are in this topic. */
 export function deadLetterCardsOf(place) {
@@ -17,13 +17,15 @@ export function deadLetterCardsOf(place) {
 /** `page` is the server's answer for the group's page. */
 export function deadLetterCard(scope, group, page) {
   const { object, cluster, deadLetters } = page;
-  const form = remember(`dead letters of ${group}`, { isOpen: false, name: "", acceptReordering: false });
+  const form = remember(`dead letters of ${group}`,
+    { isOpen: false, name: "", acceptReordering: false, maxReplays: "" });
   const request = { cluster, namespace: object.namespace, group: object.name, ...form };
   const steps = planner("redrive/", request, { owner: group });
   const toggle = () => {
     form.isOpen = !form.isOpen;
     form.name = suggestName(`${object.name.slice(0, 32)}-redrive`);
     form.acceptReordering = false;
+    form.maxReplays = "";
     steps.submitted = form.isOpen;
   };
   const isDue = !form.isOpen && deadLetters.waiting !== 0;
@@ -63,17 +65,16 @@ function options(form, steps) {
   return h("form.row", { onsubmit: steps.onsubmit },
     h("span.small.sentence", "A Redrive sends the waiting dead letters back to the topics that they came from."),
     checkbox("Accept reordering", form.acceptReordering, acceptReordering),
+    field("Maximum replays", form, "maxReplays", { placeholder: "3", inputmode: "numeric", pattern: "[0-9]{1,4}" }),
     h("button", "Plan"));
 }
 
 function outcome(steps) {
-  const { noneWaiting, repeats } = steps.plan.data ?? {};
+  const { noneWaiting } = steps.plan.data ?? {};
   if (noneWaiting) return plannerOutcome(steps, null, { figures: () => note("good", visible(sentence(noneWaiting))) });
-  const caveat = steps.plan.data && [
-    note("plain", "The Redrive is planned again when it starts, and also sends dead letters that arrive until then."),
-    repeats && checkbox("Send dead letters a second time", steps.agreed, (agreed) => (steps.agreed = agreed)),
-  ];
-  return plannerOutcome(steps, "Start Redrive", { figures, caveat, off: repeats && !steps.agreed });
+  const caveat = steps.plan.data &&
+    note("plain", "The Redrive is planned again when it starts, and also sends dead letters that arrive until then.");
+  return plannerOutcome(steps, "Start Redrive", { figures, caveat });
 }
 
 const figures = ({ plan }) => facts({

@@ -15,14 +15,12 @@ from sluice.plan.replay.planning.active_producers import (
     LIVE_WITHIN,
     WriterSample,
     find_current_producers,
-    find_undated_producers,
     grown_partitions,
+    has_undated_producer,
     list_recent_writers,
     list_writers_between,
-    undated_warning,
 )
 from sluice.plan.restore import frozen_plan
-from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.plan.workers.logins import run_prefix
 
 _WORKERS: Final = (RUN_PREFIX, run_prefix(frozen_plan.NOUN))
@@ -31,14 +29,6 @@ _PAUSE_SECONDS: Final = 1.0
 """Between two readings of the topic's end offsets: the brokers' producer states don't show every writer."""
 _MOST_SAMPLES: Final = 10
 """Number of readings if timestamps don't show when records were written; otherwise there is one."""
-
-
-@dataclass(frozen=True)
-class LiveWriters:
-    """Live writers in words, and a warning if some may have gone unnoticed."""
-
-    live: tuple[str, ...] = ()
-    warning: ReplayWarning | None = None
 
 
 @dataclass(frozen=True)
@@ -56,7 +46,7 @@ MOST_HISTORIES: Final = 1000
 """Topics of one cluster whose writers are remembered. The topic that was sampled longest ago is forgotten first."""
 
 
-async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> LiveWriters:
+async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> tuple[str, ...]:
     """Return the producers, other than replays, that write to a topic or have written to it recently.
 
     Three checks are tried in order: a comparison with the samples of earlier calls, the newest timestamps, and a short
@@ -68,20 +58,19 @@ async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime
         _HISTORIES.setdefault(admin, {}).pop(topic.id, None)
 
     if live := _track_writers(admin, topic, sample):
-        return LiveWriters(live)
+        return live
     if live := list_recent_writers(sample, await _read_newest_times(admin, sample)):
-        return LiveWriters(live)
+        return live
 
     # An old timestamp doesn't prove that a producer has stopped, so the topic is watched for longer if there is one.
-    undated = find_undated_producers(sample)
-    rounds = _MOST_SAMPLES if undated else 1
+    rounds = _MOST_SAMPLES if has_undated_producer(sample) else 1
     for number in range(1, rounds + 1):
         await asyncio.sleep(_PAUSE_SECONDS)
         if grown_partitions(sample, await admin.latest_offsets(places)):
             later = await _sample_writers(admin, places, now + timedelta(seconds=number * _PAUSE_SECONDS))
             if live := _track_writers(admin, topic, later):
-                return LiveWriters(live)
-    return LiveWriters(warning=undated_warning(topic.name, undated, rounds * _PAUSE_SECONDS))
+                return live
+    return ()
 
 
 async def has_new_writes(admin: KafkaAdmin, topics: Sequence[str]) -> bool:

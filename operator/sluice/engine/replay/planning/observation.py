@@ -99,7 +99,7 @@ async def observe_replay(
     if dead_letter_name is not None:
         required_names.append(dead_letter_name)
     topics = await _require_topics(admin, required_names, None)
-    targets, producer_warnings = await _observe_targets(admin, job.spec, topics, now, own)
+    targets = await asyncio.gather(*(_observe_target(admin, topics[name], now, own) for name in job.spec.targets))
     target, *others = targets
 
     # Observe the requested range in each partition of the source.
@@ -124,7 +124,7 @@ async def observe_replay(
         origins=await _describe_origins(admin, job.spec, topics),
         open_transactions=open_transactions,
         snapshots=known,
-        notes=(*notes, *producer_warnings),
+        notes=tuple(notes),
         dead_letters=topics[dead_letter_name] if dead_letter_name is not None else None,
         shared_kafka_id=await kafkas.find_shared_kafka_id(),
         archived=archived.source if archived else None,
@@ -224,25 +224,10 @@ async def _require_topics(admin: KafkaAdmin, names: Sequence[str], where: str | 
     return descriptions
 
 
-async def _observe_targets(
-    admin: KafkaAdmin, spec: ReplayJobSpec, topics: Mapping[str, TopicDescription], now: datetime, own: OwnSettings
-) -> tuple[list[TargetTopic], list[ReplayWarning]]:
-    """Observe all targets. If a Redrive refuses active producers, also warn where some may have gone unnoticed."""
-    observed = await asyncio.gather(*(_observe_target(admin, topics[name], now, own) for name in spec.targets))
-    targets = [target for target, _ in observed]
-    if spec.mode is not Mode.REDRIVE or spec.ordering is not Ordering.REFUSE:
-        return targets, []
-    return targets, [warning for _, warning in observed if warning]
-
-
-async def _observe_target(
-    admin: KafkaAdmin, topic: TopicDescription, now: datetime, own: OwnSettings
-) -> tuple[TargetTopic, ReplayWarning | None]:
-    """A topic that records go to, and a warning if it may have writers that weren't noticed."""
+async def _observe_target(admin: KafkaAdmin, topic: TopicDescription, now: datetime, own: OwnSettings) -> TargetTopic:
     configs = (await admin.describe_topic_configs({topic.name: TARGET_CONFIGS})).get(topic.name, {})
     config = {key: value.value for key, value in own(topic, configs).items() if value.value is not None}
-    writers = await live_writers(admin, topic, now)
-    return TargetTopic(topic, config, writers.live), writers.warning
+    return TargetTopic(topic, config, await live_writers(admin, topic, now))
 
 
 def _latest_time_for_all(targets: Sequence[TargetTopic], now: datetime) -> int | None:

@@ -9,6 +9,7 @@ from itertools import islice
 from typing import Final
 
 from sluice.api.replay import Mode, ReplayJobSpec
+from sluice.api.replay_marks import COUNT_HEADER, parse_replay_count
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.batch_walk import walk_ranges
@@ -55,7 +56,7 @@ class RangeSampler:
         return range(self._gaps.get(part.partition, NO_OFFSETS).skip(start), part.end)
 
     def _each_copied(self, place: TopicPartition, batch: RecordBatch, offsets: range) -> Iterator[Record]:
-        """The records of a batch that are at these ``offsets``, and within the times of the range."""
+        """The records of a batch that are at these ``offsets`` and within the range's times, and can be sent."""
         part, gaps = self._parts[place], self._gaps.get(place.partition, NO_OFFSETS)
         from_ms = round_to_ms_or_none(part.from_time or self._plan.from_time)
         to_ms = round_to_ms_or_none(part.to_time or self._plan.to_time)
@@ -63,8 +64,18 @@ class RangeSampler:
             is_in_time = (from_ms is None or from_ms <= record.timestamp) and (
                 to_ms is None or record.timestamp < to_ms
             )
-            if is_in_time and record.offset in offsets and record.offset not in gaps:
+            if is_in_time and record.offset in offsets and record.offset not in gaps and self._can_send(record):
                 yield record
+
+    def _can_send(self, record: Record) -> bool:
+        """False for a dead letter that remains waiting. It may be weeks old, and mustn't refuse each later Redrive."""
+        if self._spec.mode is not Mode.REDRIVE:
+            return True
+        redrive, headers = self._spec.redrive, _list_headers(record)
+        counts = (parse_replay_count(value or b"") for name, value in headers if name == COUNT_HEADER.encode())
+        origin = find_failure(redrive.format, headers).origin
+        has_route = origin is not None and any(route.origin == origin.topic for route in redrive.topics)
+        return has_route and max(counts, default=0) < redrive.max_replays
 
     async def read_oldest(self) -> dict[int, int]:
         """The timestamp that the first dated copy from each partition gets, or -1 if only undated ones were found.
@@ -81,8 +92,11 @@ class RangeSampler:
             return False
 
         unread = set(self._ranges)
+        fetches, size = (_FETCHES * _STEPS, _BYTES) if self._spec.mode is Mode.REDRIVE else (_FETCHES, 1)
         with suppress(KafkaRefusedError):  # the workers may be allowed to read what Sluice's own user may not
-            unread = await walk_ranges(self._read_at, self._ranges, note_first, fetches=_FETCHES, size=1)
+            unread = await walk_ranges(
+                self._read_at, self._ranges, note_first, fetches=fetches, size=size, gaps=self._gaps
+            )
         for place in unread:
             observed = self._found.partitions.get(place.partition)
             if self._ranges[place]:

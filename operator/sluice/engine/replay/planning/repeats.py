@@ -168,7 +168,7 @@ class _RepeatSearch:
     ) -> RepeatFacts:
         spec = self._job.spec
         if spec.mode is not Mode.COPY:
-            return RepeatFacts()
+            return RepeatFacts(filters=await self._filters.compare(entry, earlier, other_spec))
         # The targets must be read after the progress of a replay that may still have been writing.
         if self._starts is None or not earlier.ended:
             self._starts = await self._read_target_starts()

@@ -10,7 +10,7 @@ from typing import Final
 from sluice.api.body import Body
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayJobSpec
+from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import open_source_log
@@ -199,7 +199,9 @@ class TargetChecks:
     # Order
 
     async def check_order(self) -> list[str]:
-        """The reasons to refuse a Copy that would put old values after newer ones."""
+        """The reasons to refuse a replay that would put old values after newer ones."""
+        if self._job.spec.mode is Mode.REDRIVE and self._job.spec.ordering is Ordering.REFUSE:
+            return await self._check_redrive_order(self._sources[0])
         if not target_order.protects_order(self._job.spec):
             return []
         targets = [source.found.target for source in self._sources]
@@ -215,13 +217,21 @@ class TargetChecks:
         for source, own_logs in zip(self._sources, logs, strict=True):
             # A target with an active producer is refused for that reason.
             if not source.found.target_writers:
-                reasons.append(await self._explain_target_records(source, own_logs, order.earlier))
+                reasons.append(await self._explain_target_records(source, source.found.target, own_logs, order.earlier))
+        return [reason for reason in reasons if reason]
+
+    async def _check_redrive_order(self, source: _SourceCheck) -> list[str]:
+        reasons = []
+        for view in source.found.split_by_target():
+            # These targets are already refused, whatever records they have.
+            if not view.target_writers and not self._is_compacted(view.target):
+                logs = await read_logs(self._admin, view.target)
+                reasons.append(await self._explain_target_records(source, view.target, logs, set()))
         return [reason for reason in reasons if reason]
 
     async def _explain_target_records(
-        self, source: _SourceCheck, logs: Mapping[TopicPartition, range], earlier: set[str]
+        self, source: _SourceCheck, target: TopicDescription, logs: Mapping[TopicPartition, range], earlier: set[str]
     ) -> str | None:
-        target = source.found.target
         by_number = target_retention.spread_oldest(source.spec, target, source.oldest)
         arriving = {place: by_number[place.partition] for place in logs if place.partition in by_number}
         receiving = {place: logs[place] for place in arriving}

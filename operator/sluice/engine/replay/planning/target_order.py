@@ -1,4 +1,4 @@
-"""Reads a Copy's targets and the ledger, to find newer values that the Copy would follow with older ones."""
+"""Reads a replay's targets and the ledger, to find newer values that the replay would follow with older ones."""
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
@@ -30,7 +30,7 @@ _LAST_OFFSETS: Final = 8
 
 
 def protects_order(spec: ReplayJobSpec) -> bool:
-    """Whether a replay is compared with the records in its target, and with other replays."""
+    """Whether a Copy is compared with the records in its target, and with other replays."""
     return spec.mode is Mode.COPY and spec.ordering is Ordering.REFUSE
 
 
@@ -76,7 +76,7 @@ async def explain_replaced_values(
 async def explain_newer_records(
     admin: KafkaAdmin, spec: ReplayJobSpec, logs: Mapping[TopicPartition, range], oldest: Mapping[TopicPartition, int]
 ) -> str | None:
-    """The reason to refuse a Copy whose ``oldest`` copies would follow newer records that no replay has written."""
+    """The reason to refuse a replay whose ``oldest`` copies would follow newer records that no replay has written."""
     newer = await admin.offsets_for_times({place: oldest[place] + 1 for place in logs})
     # The lookup also finds transaction markers, which are dated when old records were copied.
     ranges = {
@@ -93,7 +93,7 @@ async def explain_newer_records(
             ends = {place: ranges[place][-_LAST_OFFSETS:] for place in unread}
             foreign, _ = await _find_foreign(admin, ends, producers, oldest)
     except KafkaRefusedError:  # nothing shows that replays have written the newer records
-        return explain_unreadable_target(spec, spec.target.topic)
+        return explain_unreadable_target(spec, min(logs).topic)
     if not foreign:
         return None
     place = min(foreign)

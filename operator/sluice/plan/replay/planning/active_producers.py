@@ -11,7 +11,6 @@ from typing import Final
 
 from sluice.plan.kafka_types import ProducerState, TopicPartition
 from sluice.plan.times import round_to_ms
-from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 LIVE_WITHIN: Final = timedelta(minutes=5)
 """A producer that wrote this recently counts as a live writer."""
@@ -92,34 +91,15 @@ def list_recent_writers(sample: WriterSample, newest: Mapping[TopicPartition, in
     return tuple(writes)
 
 
-def find_undated_producers(sample: WriterSample) -> dict[TopicPartition, ProducerState]:
-    """For each partition, a plain producer whose timestamps are far from now, so that it may or may not be active.
+def has_undated_producer(sample: WriterSample) -> bool:
+    """Whether a plain producer's timestamps are far from now, so that it may or may not be active.
 
     A producer whose records are an hour old has stopped an hour ago, or lags by an hour: brokers don't tell which.
     """
-    return {
-        place: producer
-        for place, producers in (sample.producers or {}).items()
+    return any(
+        sample.is_plain(id_) and producer.last_timestamp_ms >= 0 and not _near(sample.at, producer.last_timestamp_ms)
+        for producers in (sample.producers or {}).values()
         for id_, producer in producers.items()
-        if sample.is_plain(id_) and producer.last_timestamp_ms >= 0 and not _near(sample.at, producer.last_timestamp_ms)
-    }
-
-
-def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], seconds: float) -> ReplayWarning | None:
-    """A Redrive's warning about producers that may be writing unnoticed."""
-    if not found:
-        return None
-    place, producer = min(found.items(), key=lambda item: item[0])
-    return warn_of_unnoticed_producer(producer.producer_id, topic, place.partition, seconds)
-
-
-@warning_sentence(WarningCode.PRODUCER_MAY_BE_ACTIVE)
-def warn_of_unnoticed_producer(producer_id: int, topic: str, partition: int, seconds: float) -> str:
-    """A producer of the target was quiet for as long as it was watched."""
-    return (
-        f"producer {producer_id} may still be writing to {topic}-{partition}. It wrote nothing during "
-        f"the {seconds:g} seconds that Sluice watched, but its record timestamps don't show when it last wrote. If it "
-        "writes during the replay, old values will come after newer ones, so stop the producer first"
     )
 
 

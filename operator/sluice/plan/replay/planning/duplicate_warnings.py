@@ -28,7 +28,7 @@ from sluice.plan.replay.planning.range_warnings import quote_first_warning
 from sluice.plan.replay.planning.redrive import describe_targets
 from sluice.plan.text import format_count, name_items
 from sluice.plan.warnings.stored_warnings import find_warnings
-from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"
@@ -286,11 +286,6 @@ def is_new_rival(key: str, plan: ReplayPlan, other: EarlierReplay, *, takes_over
     if find_warnings(plan, *_REFUSING):  # these were accepted, or the plan is from a release that only warned
         return other.plan.planned_at > planned_at
     return not other.ended or datetime.fromisoformat(other.at) >= planned_at
-
-
-def find_repeats(plan: ReplayPlan) -> list[str]:
-    """The warnings of a plan that name a replay which has copied some of its records, or may have."""
-    return list_texts(find_warnings(plan, WarningCode.COPIED_BEFORE, WarningCode.UNKNOWN_COPIES))
 
 
 def describe_repeats(plan: ReplayPlan, present: int) -> str | None:

@@ -191,7 +191,7 @@ def explain_reordering(
 ) -> str | None:
     """The reason to refuse a replay that would put old values after newer ones in ``target``, or None.
 
-    The records in a Copy's target are judged later, by `sluice.plan.replay.planning.target_order`.
+    The records in the target are judged later, by `sluice.plan.replay.planning.target_order`.
     """
     if spec.ordering is Ordering.ACCEPT_REORDERING:
         return None

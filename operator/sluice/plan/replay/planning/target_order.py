@@ -105,7 +105,7 @@ def _explain_replay(spec: ReplayJobSpec, other: str, deed: str) -> str:
 
 
 def explain_newer_record(spec: ReplayJobSpec, topic: str, partition: int, newer_ms: int) -> str:
-    """The reason to refuse a Copy to a partition in which a producer has written a newer record than the copies."""
+    """The reason to refuse a replay to a partition in which a producer has written a newer record than the copies."""
     return (
         f"topic {topic} has newer records than this replay, such as one from {format_ms(newer_ms)} in partition "
         f"{partition}, so old values would come after newer ones: copy to another topic, or, {advise_ordering(spec)}"
