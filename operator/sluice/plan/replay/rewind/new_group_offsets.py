@@ -252,10 +252,10 @@ def planned_partitions(rewind: Rewind, observed: RewindInput) -> list[TopicParti
     if rewind.only_forward or (rewind.to.time is None and rewind.to.at is not Edge.EARLIEST):
         return places
     for place in untouched_partitions(*known):
-        bounds = observed.bounds[place]
-        goal = _find_goal(rewind, place, observed)[0]
-        if observed.targets:
-            goal = observed.targets[place].offset if place in observed.targets else None
+        bounds = observed.bounds.get(place)
+        if bounds is None or (observed.targets and place not in observed.targets):
+            continue
+        goal = observed.targets[place].offset if observed.targets else _find_goal(rewind, place, observed)[0]
         if goal is not None and goal <= bounds.start < bounds.stable:
             places.append(place)
     return sorted(places)

@@ -6,10 +6,12 @@ from harness.simulated_engine.world import World
 from sluice.plan.times import format_time
 
 
-async def request(world: World, to: dict[str, Any] | None = None, **rewind: Any) -> dict[str, Any]:
+async def request(
+    world: World, to: dict[str, Any] | None = None, accept: list[str] | None = None, **rewind: Any
+) -> dict[str, Any]:
     """Create a Rewind by ann, and return the plan that awaits approval."""
     spec = {"group": "billing", "to": to or {"offset": 40}, "waitForInactiveSeconds": 600, **rewind}
-    world.job.apply(mode="Rewind", rewind=spec)
+    world.job.apply(mode="Rewind", rewind=spec, **({"accept": accept} if accept else {}))
     world.job.record(requested_by="ann")
     await world.job.reconcile_until("AwaitingApproval")
     return get_plan(world)

@@ -2,6 +2,7 @@
 
 import json
 from datetime import timedelta
+from functools import partial
 from typing import Any
 
 import pytest
@@ -15,7 +16,12 @@ from sluice.journal import ledger
 from sluice.plan.times import format_time
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_object, write_records
-from tests.unit.engine.replay.rewind.approvals import approve, get_plan, request
+from tests.unit.engine.replay.rewind import approvals
+from tests.unit.engine.replay.rewind.approvals import approve, get_plan
+
+BOTH_WAYS = ["RecordsSkipped"]
+"""An approval limits the skip of a Rewind, so these Rewinds may skip."""
+request = partial(approvals.request, accept=BOTH_WAYS)
 
 
 @pytest.fixture
@@ -234,7 +240,7 @@ async def test_a_break_glass_from_before_the_plan_applies_to_the_plan_after_the_
 async def test_an_object_that_is_applied_again_shows_a_new_plan(world: World) -> None:
     await get_approved(world)
     world.rewind.commit(None, 35)
-    world.rewind.apply(uid="2", wait=600)
+    world.rewind.apply(uid="2", wait=600, accept=BOTH_WAYS)
     await world.job.reconcile_until("AwaitingApproval")
     assert get_plan(world)["skipped"] == 5
 
@@ -296,7 +302,9 @@ async def test_a_rewind_that_does_not_wait_is_refused_without_asking_anybody(wor
 
 
 async def test_a_poison_record_is_skipped_once_and_the_other_partitions_are_left_alone(world: World) -> None:
-    await get_approved(world, {"offset": 21}, topics=[{"topic": "orders", "partitions": [1]}])
+    await get_approved(
+        world, {"offset": 21}, topics=[{"topic": "orders", "partitions": [1]}], accept=None, onlyForward=True
+    )
     world.rewind.commit(15, None, 90)
     world.rewind.leave()
     await world.job.reconcile_until("Completed")

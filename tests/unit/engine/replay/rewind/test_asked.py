@@ -87,7 +87,7 @@ async def test_undoing_waits_as_long_as_the_rewind_would_have(world: World) -> N
     world.now += timedelta(seconds=59)
     world.restart()
     await world.job.reconcile()
-    assert "the Rewind waits until" in world.job.message()
+    assert "the undo waits until" in world.job.message()
     world.rewind.leave()
     await world.job.reconcile_until("Undone")
     assert world.rewind.list_offsets() == [100, 100, 100]

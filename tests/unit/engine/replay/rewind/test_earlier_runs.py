@@ -64,7 +64,7 @@ def restore_topics(world, monkeypatch, new_ids, **fields):
 async def test_an_entry_under_another_cluster_name_counts_unless_its_spec_is_known_to_differ(
     world, spec_is_in, rewind, is_same
 ):
-    await world.rewind.complete(to={"offset": 30}, uid="0", runId="unrelated")
+    await world.rewind.complete(to={"offset": 70}, uid="0", runId="unrelated")
     await world.rewind.complete()
     if spec_is_in != "ledger":
         forget_spec_hashes(world)

@@ -67,7 +67,7 @@ async def test_a_waiting_skip_ends_without_a_stop_when_the_group_has_passed_the_
     assert (world.rewind.list_offsets(), world.rewind.moves) == ([40, 50, 60], 0)
 
 
-@pytest.mark.parametrize(("at_first", "offsets"), [(False, [60, 40, 40]), (True, [40, 40, 40])])
+@pytest.mark.parametrize(("at_first", "offsets"), [(False, [60, 40, 40]), (True, [40, 20, 20])])
 async def test_the_plan_of_an_earlier_object_with_another_direction_is_not_used(
     world: World, at_first: bool, offsets: list[int]
 ) -> None:

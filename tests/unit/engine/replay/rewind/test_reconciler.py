@@ -97,7 +97,7 @@ async def test_a_kafka_that_is_too_old_for_the_ledger_is_told_before_anything_is
 
 async def test_what_is_skipped_unread_is_said_before_and_after(world: World) -> None:
     world.rewind.commit(None, 20)
-    world.rewind.apply()
+    world.rewind.apply(accept=["RecordsSkipped"])
     await world.job.reconcile_until("Planned")
     skipped = "the group skips up to 20 records that it hasn't read: 20 in orders"
     assert skipped in world.job.message("Planned")
@@ -109,12 +109,9 @@ async def test_what_is_skipped_unread_is_said_before_and_after(world: World) -> 
 
 
 async def test_an_offset_beyond_the_end_is_said_when_it_is_done(world: World) -> None:
-    world.rewind.apply({"offset": 1706745600000})
+    world.rewind.apply({"offset": 5000})
     await world.job.reconcile_until("Completed")
-    assert (
-        "end before offset 1706745600000, and the group is already at the end there (if you meant a time,"
-        in world.job.message("Complete")
-    )
+    assert "end before offset 5000, and the group is already at the end there" in world.job.message("Complete")
 
 
 @pytest.mark.parametrize("to", [{"time": "2030-01-01T00:00:00Z"}, {"shift": 5}])
@@ -132,7 +129,7 @@ async def test_a_partition_that_is_taken_for_a_topic_is_recognized(world: World)
 async def test_who_approves_reads_what_is_skipped(world: World) -> None:
     put_cluster(world, {}, replayPolicy={"approvals": 1})
     world.rewind.commit(None, 20)
-    world.rewind.apply()
+    world.rewind.apply(accept=["RecordsSkipped"])
     await world.job.reconcile_until("AwaitingApproval")
     assert "skips up to 20 records" in world.job.message("Planned")
 
@@ -364,7 +361,7 @@ async def test_a_commit_that_another_rewind_died_after_is_entered_for_it(world: 
     await world.job.expect_error()
     lifetime.left = None
     world.restart()
-    world.rewind.apply({"offset": 60}, uid="2", runId="other")
+    world.rewind.apply({"shift": 40}, uid="2", runId="other")
     await world.job.reconcile_until("Completed")
     assert world.rewind.list_offsets() == [60, 60, 60]
     assert world.job.status["rewind"]["positions"][0]["from"] == 20

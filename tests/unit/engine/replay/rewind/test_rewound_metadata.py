@@ -28,7 +28,7 @@ async def test_all_metadata_comes_back(world, way_back):
 
 async def test_only_the_metadata_of_streams_survives_a_move_forward(world):
     world.rewind.commit(*COMMITS)
-    await world.rewind.complete(to={"offset": 90})
+    await world.rewind.complete(to={"offset": 90}, accept=["RecordsSkipped"])
     assert read_metadata(world.kafka, GROUP) == {place(0): METADATA[place(0)]}
     world.kafka.delete_records("orders", 0, 95)
     await world.job.reconcile()

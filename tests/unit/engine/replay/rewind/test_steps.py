@@ -193,10 +193,10 @@ async def test_clients_that_are_not_members_get_no_plan_in_advance(world):
     assert (world.job.phase, world.rewind.did) == ("Pending", ["planned"])
 
 
-async def approve_in_advance(world, to=None):
+async def approve_in_advance(world, to=None, accept=None):
     require_approval(world)
     world.rewind.join()
-    await request(world, to)
+    await request(world, to, accept)
     approve(world)
     await world.job.reconcile_until("Pending")
 
@@ -239,7 +239,7 @@ async def test_approved_targets_are_not_planned_for_a_topic_that_has_just_been_c
 
 
 async def test_a_replacement_keeps_its_own_warnings_and_says_which_plan_it_replaces(world):
-    await approve_in_advance(world)
+    await approve_in_advance(world, accept=["RecordsSkipped"])
     world.rewind.commit(20)
     world.restart()
     await world.job.reconcile()

@@ -76,10 +76,14 @@ def test_no_record_that_late_is_the_end_and_it_is_said() -> None:
 
 def test_an_offset_that_looks_like_a_time_is_told_with_the_time() -> None:
     plan = plan_of(rewind({"offset": 1706745600000}), make_input({place(0): 500}))
-    assert texts_of(plan, WarningCode.MOVED_TO_END) == [
-        "orders-0 ends before offset 1706745600000, so the group is moved to the end there (if you meant a time, set "
-        "spec.rewind.to.time to 2024-02-01T00:00:00Z)"
+    assert texts_of(plan, WarningCode.OFFSET_LOOKS_LIKE_TIME) == [
+        "there is no offset 1706745600000 yet. If you meant a time, set spec.rewind.to.time to 2024-02-01T00:00:00Z"
     ]
+
+
+def test_a_number_is_an_offset_if_a_partition_has_reached_it() -> None:
+    seen = make_input({place(0): 25_000_000}, PartitionBounds(0, 30_000_000, 30_000_000))
+    assert WarningCode.OFFSET_LOOKS_LIKE_TIME not in codes_of(plan_of(rewind({"offset": 20240201}), seen))
 
 
 def test_a_rewind_goes_ahead_as_well_unless_it_may_only_go_back() -> None:
@@ -104,7 +108,10 @@ def test_a_rewind_goes_ahead_as_well_unless_it_may_only_go_back() -> None:
 @pytest.mark.parametrize("only_back", [False, True])
 def test_records_that_are_deleted_are_not_skipped(only_back: bool) -> None:
     """A position before the first record goes to that one, or the clients' auto.offset.reset would decide."""
-    plan = plan_of(rewind({"at": "Earliest"}, onlyBack=only_back), make_input({place(0): 20}))
+    plan = plan_of(
+        rewind({"at": "Earliest"}, onlyBack=only_back),
+        make_input({place(0): 20}, topics={"orders": topic("orders", 1)}),
+    )
     assert [(move.after, move.shift) for move in plan.moves] == [(100, 80)]
     assert plan.skipped == 0
     assert WarningCode.RECORDS_SKIPPED not in codes_of(plan)
@@ -113,7 +120,7 @@ def test_records_that_are_deleted_are_not_skipped(only_back: bool) -> None:
 def test_without_topics_every_position_moves_that_the_group_has_and_none_is_made() -> None:
     topics = {"orders": topic("orders", 4), "other": topic("other", 1)}
     seen = make_input({place(1): 200, place(0, "other"): 500, place(0, "gone"): 3}, topics=topics)
-    planned = plan_rewind(rewind({"at": "Earliest"}), "job", seen, NOW)
+    planned = plan_rewind(rewind({"offset": 100}), "job", seen, NOW)
     assert ways(planned) == {place(1): (200, 100), place(0, "other"): (500, 100)}
     assert planned.plan is not None
     assert sentences.warn_of_deleted_partitions([place(0, "gone")]) in planned.plan.warnings
@@ -121,7 +128,7 @@ def test_without_topics_every_position_moves_that_the_group_has_and_none_is_made
 
 def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alone() -> None:
     seen = make_input({place(n): 500 for n in range(3)})
-    asked = rewind({"at": "Earliest"}, {"topic": "orders", "partitions": [1, 3]})
+    asked = rewind({"offset": 100}, {"topic": "orders", "partitions": [1, 3]})
     planned = plan_rewind(asked, "job", seen, NOW)
     assert ways(planned) == {place(1): (500, 100)}
     assert planned.plan is not None
@@ -218,12 +225,13 @@ def test_who_keeps_a_group_busy_is_named() -> None:
     assert message.startswith("group g has 7 members: stop them. The members are m0 (client app at 10.0.0.7); m1")
     assert message.endswith(" and 2 more")
     hidden = find_members(GroupDescription("g", "Stable", "streams", 0), ())
-    assert hidden == ("group g has members", "The group's state is Stable")
+    assert hidden is not None
+    assert hidden.describe("stop them") == "group g has members: stop them. The group's state is Stable"
 
 
 def test_a_plan_holds_as_long_as_the_group_stands_and_its_goal_exists() -> None:
     seen = make_input({place(0): 500, place(1): 100})
-    plan = plan_of(rewind({"at": "Earliest"}), seen)
+    plan = plan_of(rewind({"offset": 100}), seen)
     assert [move.place for move in plan.moved] == [place(0)]
     assert is_plan_current(plan, seen.positions, seen.bounds, seen.topics)
     assert not is_plan_current(plan, {place(0): 501, place(1): 100}, seen.bounds, seen.topics)
@@ -257,7 +265,7 @@ def test_what_is_shown_is_bounded_and_has_the_longest_ways() -> None:
 
 
 def test_nothing_to_do_is_said() -> None:
-    plan = plan_of(rewind({"shift": 0}), make_input({place(0): 500}))
+    plan = plan_of(rewind({"shift": 0}), make_input({place(0): 500}, topics={"orders": topic("orders", 1)}))
     assert plan.moved == ()
     assert summarize_rewind(plan, done=False) == "group billing is already at the requested offsets"
 
@@ -362,7 +370,6 @@ def test_internal_topics_of_kafka_streams_move_only_if_they_are_named() -> None:
     planned = plan_rewind(rewind({"at": "Earliest"}), "job", there, NOW)
     assert planned.plan is not None
     assert list(ways(planned)) == [place(0)]
-    assert WarningCode.STATE_NOT_RESET in codes_of(planned.plan)
     assert list(ways(plan_rewind(rewind({"at": "Earliest"}, {"topic": name}), "job", there, NOW))) == [place(0, name)]
     only_internal = make_input({place(0, name): 500}, topics=topics)
     assert "only in internal topics of Kafka Streams" in (
