@@ -120,6 +120,11 @@ class Reverts(Subject):
 
         self._require(self._read_offset(name) == 1, _NOT_LATE, key)
         self._require(simulation.get_status(key).get("phase") == "Refused", _SAYS_SO, key)
+
+        simulation.delete(key)
+        simulation.wait(5)
+        self._sync(key)
+        self._require(self._read_offset(name) == 1, "a refused skip stays refused when it is created again", key)
         self._remove(key)
 
     @action(1, always=True, later=_LATER, ttl=(10, 600))

@@ -265,7 +265,6 @@ async def test_a_stuck_group_skips_the_record_behind_a_transactions_marker_and_n
     key = await here.apply("ConsumerGroup", "billing", {"groupId": group, "topics": [orders]})
     await here.settle(key)
     await report_stuck(here, key, stuck, 81, nextRecord=82)
-    loop = asyncio.get_running_loop()
 
     def story(page: Page) -> None:
         card(page, "Lag by partition").get_by_role("link", name="81").click()
@@ -284,14 +283,11 @@ async def test_a_stuck_group_skips_the_record_behind_a_transactions_marker_and_n
         expect_on_phone(page, {"Lag": ["Committed", "Lag"]})
         photograph(page, "stuck")
 
-        wait_for(commit(here, group, {stuck: 84}), loop)  # a corrected consumer reads on while the page is open
-        expect(card(page, "Rewind")).to_contain_text("leaves the group where it has passed the offset")
-        wait_for(commit(here, group, {stuck: 81}), loop)
-        # The checkboxes move when the note disappears, so a click at that moment would miss them.
-        expect(card(page, "Rewind")).not_to_contain_text("leaves the group where it has passed the offset")
-
-        page.get_by_role("checkbox", name="Only move forward").uncheck()  # the plan sets it again
-        expect(page.get_by_role("region", name="Manifest")).to_have_count(0)
+        page.get_by_role("checkbox", name="Only move forward").uncheck()
+        button(page, "Plan").click()
+        expect(card(page, "Rewind")).to_contain_text("hasn't reached the requested position")
+        expect(button(page, "Start Rewind")).to_have_count(0)
+        page.get_by_role("checkbox", name="Only move forward").check()
         button(page, "Plan").click()
         expect(page.get_by_role("region", name="Manifest")).to_contain_text("onlyForward: true")
         page.get_by_role("checkbox", name="Skip").check()
@@ -340,7 +336,7 @@ async def test_a_rewind_announces_its_approval_and_the_approver_sees_the_command
             field(page, "Partition").select_option("1")
             field(page, "To").fill("2013-03-02 00:50")
             field(page, "Name").fill("ahead")
-            page.get_by_label("Only move back").uncheck()
+            page.get_by_label("Only move forward").check()
             button(page, "Plan").click()
             expect(card(page, "Rewind")).to_contain_text("needs 1 approval, which can be given while the consumers")
             page.get_by_role("checkbox", name="Skip").check()

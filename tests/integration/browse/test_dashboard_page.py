@@ -112,8 +112,6 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
 
             field(page, "To").click()
             type_slowly(page, "Latest\n")
-            expect(card(page, "Rewind")).to_contain_text('change nothing. To skip records, clear "Only move back"')
-            type_slowly(page, "\t\t \t\t\n")  # past the name, clear "Only move back", and press Plan
             expect(button(page, "Start Rewind")).to_be_disabled()
             page.get_by_label("Skip up to 300 records").check()
             expect(button(page, "Start Rewind")).to_be_enabled()

@@ -12,7 +12,7 @@ import pytest
 from harness.integration.world import World, open_world
 from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
-from sluice.api.objects import key_of
+from sluice.api.objects import Key, key_of
 from tests.integration.support.rewinds import make_consumed_topic
 
 KIND = "ReplayJob"
@@ -63,7 +63,8 @@ async def test_a_date_given_as_an_offset_is_rejected_and_a_rewind_that_skips_rec
 ) -> None:
     name = await make_consumed_topic(here, kafka)  # offset 4 of 5
     code, said = await create(here, kubeconfig, "--rewind", name, "--to", "1706745600000")
-    assert (code, "use --to 2024-02-01T00:00:00Z if you mean the time" in said) == (2, True), said
+    assert (code, "set spec.rewind.to.time (--to) to 2024-02-01T00:00:00Z" in said) == (1, True), said
+    await here.delete(Key("ReplayJob", here.namespace, "job"))
     code, said = await create(here, kubeconfig, "--rewind", name, "--to", "Latest")
     assert (code, f"skips up to 1 record that it hasn't read: 1 in {name}" in said) == (1, True), said
     assert await names(here) == []

@@ -87,16 +87,18 @@ async def draw_logs(here, kafka, topic, chance, first_ms):
 
 
 async def list_faults(here, group, logs, before, time_ms):
-    """Rewind a new group from the offsets ``before``, and return the promises that this breaks."""
+    """Move a new group back or forward from the offsets ``before``, and return the promises that this breaks."""
     await groups.commit(here, group, before)
     to = {"time": datetime.fromtimestamp(time_ms / 1000, UTC).isoformat()}
-    key = await here.apply("ReplayJob", group, {"mode": "Rewind", "rewind": {"group": group, "to": to}})
+    key = await here.apply(
+        "ReplayJob", group, {"mode": "Rewind", "rewind": {"group": group, "to": to}, "accept": ["RecordsSkipped"]}
+    )
     status = await reach_phase(here, key, "Completed")
     words = status["conditions"][0]["message"]
     after, faults = await groups.committed(here, group), []
-    assert after.keys() == before.keys()
+    assert all(after[place] == logs[place].start for place in after.keys() - before.keys())
     for place, log in logs.items():
-        if place in before:
+        if place in after:
             faults += [f"{promise}: {why}" for promise, why in list_broken_rules(log, time_ms, after[place], words)]
         elif log.list_wanted(time_ms) and not is_warned(words, log.name, "NoCommittedOffset", status):
             faults.append(f"{place} gets no position, and isn't named: {words}")

@@ -2,14 +2,16 @@
 
 import asyncio
 import json
+import time
 from collections.abc import AsyncIterator
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 from confluent_kafka import TopicPartition as ClientPartition
 
-from harness.integration.groups import committed, member, produce
+from harness.integration.groups import commit, committed, member, produce, topic
 from harness.integration.replay_world import Deaths, reach_phase
 from harness.integration.world import World, open_world
 from harness.servers.kafka import KafkaCluster
@@ -63,6 +65,43 @@ async def test_a_time_rewind_runs_once_and_can_be_undone(here: World, kafka: Kaf
     )
     assert await committed(here, name) == at(name, 4, 0)
     assert (await read_marked_positions(here.admin, name)).metadata == {TopicPartition(name, 0): "done: 6"}
+
+
+async def test_a_rewind_to_six_hours_ago_makes_a_lagging_group_skip_no_unread_record(
+    here: World, kafka: KafkaCluster
+) -> None:
+    name = f"lagging-{here.namespace}"
+    await topic(here, name)
+    now = int(time.time())
+    for number in (0, 1):
+        await asyncio.to_thread(produce, kafka, name, 180, (now - 20 * 3600) * 1000, number)
+        await asyncio.to_thread(produce, kafka, name, 60, (now - 3600) * 1000, number)
+    to = {"time": datetime.fromtimestamp(now - 6 * 3600, UTC).isoformat()}
+    smallest = {"mode": "Rewind", "rewind": {"group": name, "to": to}}
+
+    await commit(here, name, at(name, 40, 40))
+    refused = await reach_phase(here, await here.apply("ReplayJob", "behind", smallest), "Refused")
+    assert "onlyForward" in refused["conditions"][0]["message"]
+    assert await committed(here, name) == at(name, 40, 40)
+
+    await commit(here, name, at(name, 40, 240))
+    await reach_phase(here, await here.apply("ReplayJob", "partly-behind", smallest), "Completed")
+    assert await committed(here, name) == at(name, 40, 180)
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+async def test_a_refusal_explains_that_a_static_member_which_has_stopped_is_still_in_the_group(
+    here: World, kafka: KafkaCluster, protocol: str
+) -> None:
+    name = await make_consumed_topic(here, kafka)
+    with member(kafka, name, name, **{"group.protocol": protocol, "group.instance.id": "ledger-0"}):
+        assert await committed(here, name) == at(name, 4, 0)
+
+    key = await rewind(here, name, {"at": "Earliest"})
+
+    message = (await reach_phase(here, key, "Refused"))["conditions"][0]["message"]
+    assert "until its session times out, even after it has stopped" in message
+    assert "group.instance.id ledger-0" in message
 
 
 async def test_a_skip_leaves_the_partition_in_which_the_group_has_read_on_and_can_be_undone(

@@ -112,16 +112,74 @@ def test_the_command_of_group_show_changes_nothing_after_the_consumer_was_fixed(
 
 
 @pytest.mark.parametrize("command", [REWIND, "replay create again --cluster kafka/demo --rewind billing"])
-@pytest.mark.parametrize(("preview", "exit_code"), [("--dry-run", 0), ("", 1)], ids=["dry run", "question"])
-def test_a_previewed_skip_repeats_nothing_after_the_group_has_read_on(consumer, reader, command, preview, exit_code):
+@pytest.mark.parametrize("flag", ["--dry-run", "--yes"])
+def test_a_refused_skip_repeats_nothing_with_the_advised_flag_after_the_group_has_read_on(
+    consumer, reader, command, flag
+):
     consumer.read(until=4)
-    reader.run(f"{command} --topic orders:1 --to 5 {preview}", exit_code=exit_code)
+    reader.run(f"{command} --topic orders:1 --to 5 {flag}", exit_code=1)
     consumer.read()
     consumer.stop()
     reader.repeat_with("--only-forward", without="--dry-run")
     reader.run("replay watch again")
     consumer.start()
     assert consumer.list_differences() == ([], [])
+
+
+@pytest.mark.parametrize("committed", [RECORDS, RECORDS - 2], ids=["at the target", "before the target"])
+def test_the_last_minutes_are_read_again_although_the_consumer_commits_only_when_it_stops(
+    simulation, consumer, reader, committed
+):
+    consumer.read(until=committed)
+    simulation.wait(1200)
+    simulation.kafka.produce("orders", 0, b"one", b"two", b"three")
+
+    reader.run(f"{REWIND} --to 10m", ctrl_c=10, exit_code=INTERRUPTED)
+    consumer.read()
+    stop_for_rewind(simulation, consumer, "again")
+
+    assert consumer.list_differences() == ([], [(0, 10), (0, 11), (0, 12)])
+
+
+def test_a_second_command_is_refused_while_the_first_rewind_waits(simulation, consumer, reader):
+    consumer.read()
+    command = "group rewind billing --topic orders:0 --to=-1 --name"
+    reader.run(f"{command} first", ctrl_c=10, exit_code=INTERRUPTED)
+
+    refusal = reader.run(f"{command} second", exit_code=1)
+
+    assert "nothing was changed: Rewind first is still waiting" in refusal
+    stop_for_rewind(simulation, consumer, "first")
+    assert consumer.list_differences() == ([], [(0, 9)])
+
+
+def test_a_waiting_undo_is_listed_as_such_and_can_be_cancelled(simulation, consumer, reader):
+    consumer.read()
+    consumer.stop()
+    reader.run(f"{REWIND} --topic orders:0 --to=-1")
+    consumer.start()
+    reader.run("replay undo again")
+    wait_until(simulation, lambda: "UndoWaiting" in reader.run("replay list"))
+
+    reader.run("replay cancel again")
+
+    consumer.stop()
+    assert "its undo was cancelled" in reader.run("replay watch again", exit_code=1)
+    consumer.start()
+    assert consumer.list_differences() == ([], [(0, 9)])
+
+
+def test_yes_accepts_nothing_and_the_advised_flag_does(simulation, consumer, reader):
+    simulation.kafka.create_topic("billing-totals-changelog", 1, {"cleanup.policy": "compact"})
+    consumer.read()
+    consumer.stop()
+    reader.run(f"{REWIND} --topic orders:0 --to=-1 --yes", exit_code=1)
+
+    reader.repeat_with("--accept StateNotReset")
+
+    assert "StateNotReset" in reader.run("replay plan again")
+    consumer.start()
+    assert consumer.list_differences() == ([], [(0, 9)])
 
 
 def test_a_rewind_that_restores_lost_offsets_moves_back_a_group_that_has_started_at_the_end(
@@ -151,12 +209,11 @@ def test_waiting_for_a_busy_member_ends_the_stall_without_a_skip(simulation, con
     assert consumer.list_differences() == ([], [])
 
 
-def test_only_back_repeats_the_requested_records_and_skips_none(simulation, consumer, reader):
+def test_a_rewind_of_a_lagging_group_repeats_the_requested_records_and_skips_none(simulation, consumer, reader):
     consumer.read([0])
     consumer.read([1], until=2)
     consumer.stop()
-    reader.run(f"{REWIND} --to 8", exit_code=1)
-    reader.repeat_with("--only-back")
+    reader.run(f"{REWIND} --to 8")
     consumer.start()
     assert consumer.list_differences() == ([], [(0, 8), (0, 9)])
 

@@ -150,6 +150,8 @@ class Copying(Subject):
         simulation, group = self.simulation, "billing"
         before = dict(simulation.kafka.groups[group].offsets)
         rewind = {"group": group, "to": {"offset": offset}}
+        if max(before.values(), default=0) <= offset:
+            rewind["onlyForward"] = True
         attempt = simulation.workers.create("rewind", {"mode": "Rewind", "rewind": rewind})
         self._wait_for_end(attempt)
         simulation.expect_ready(attempt.key)

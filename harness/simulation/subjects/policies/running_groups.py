@@ -51,6 +51,8 @@ class RunningGroups(Subject):
         if self._only_forward:
             rewind["onlyForward"] = True
         spec = {"mode": "Rewind", "rewind": rewind | {"waitForInactiveSeconds": _WAIT_SECONDS}}
+        if not (only_back or self._only_forward or to == "shift"):  # the approver is to see a skip beside a move back
+            spec["accept"] = ["RecordsSkipped"]
         attempt = simulation.workers.create(self._name, spec)
         clusters.settle()
         if to == "shift":

@@ -103,7 +103,10 @@ class Rewinds(Subject):
         # A position that had expired at the commit may have been there for the plan.
         least = sum(max(0, after - before) for before, after in commits.values() if before is not None)
         most = sum(max(0, after - self._before.get(place, after)) for place, (_, after) in commits.items())
-        if not least <= status.get("skipped", 0) <= most or (least and rewind["onlyBack"]):
+        may_skip = not rewind["onlyBack"] and ("snapshot" in rewind["to"] or rewind["to"] == GOALS["the end"])
+        if least and not may_skip:
+            self.simulation.violate("a Rewind skips no record unless its request says so", details)
+        if not least <= status.get("skipped", 0) <= most:
             self.simulation.violate("a Rewind counts each record that the group skips", details)
         if (INTERNAL, 0) in commits:
             self.simulation.violate("a Rewind leaves internal topics of Kafka Streams as they are", details)

@@ -20,6 +20,7 @@ _COMMITS = {
 """By partition, how far the group's offset is from the end."""
 COMPLETES = "a valid Rewind is completed"
 EXACT = "a Rewind moves the group to its goal, in the partitions that it names"
+_SKIPS_NOTHING = "a Rewind skips no record unless its request says so"
 
 
 class ExactRewinds(Subject):
@@ -49,16 +50,22 @@ class ExactRewinds(Subject):
         else:
             attempt = self.run(rewind, has_members=how == "with members")
             self.words = attempt.message
-        self._status = attempt.status
-        if attempt.phase != "Completed":
-            simulation.violate(COMPLETES, f"{rewind}: {attempt.message}")
+        self._status = attempt.status if attempt else {}
         after = records.get_offsets(group)
-        simulation.delete(attempt.key)
+        self._is_refused = attempt is None or attempt.phase != "Completed"
+        is_behind = any(before[place] < len(logs[place].entries) for place in places if place in before)
+        may_be_refused = is_behind and not only_back and to in (*AGES, "2") and after == before
+        if self._is_refused and not (may_be_refused and "set spec.rewind.onlyForward" in self.words):
+            simulation.violate(COMPLETES, f"{rewind}: {self.words}")
+        if attempt is not None:
+            simulation.delete(attempt.key)
         if records.read_logs() != logs:  # retention has deleted records in these very seconds
             return
         for place, log in logs.items():
             if place in places and place in before:
                 self._check_move(rewind, log, time_ms, before[place], after.get(place, -1))
+            elif place in places and place in after:
+                self._check_first_offset(rewind, log, time_ms, after[place])
             elif after.get(place) != before.get(place):
                 simulation.violate(EXACT, f"{rewind} has moved {place} to {after.get(place)}")
             elif place in places and any(topic == place[0] for topic, _ in before):
@@ -80,7 +87,7 @@ class ExactRewinds(Subject):
         return attempt
 
     def _run_command(self, rewind, goal):
-        """The Attempt, and what ``group rewind`` has printed."""
+        """The Attempt, which is None if the command has created nothing, and what ``group rewind`` has printed."""
         simulation, name = self.simulation, rewind["group"]
         simulation.records.heal()  # nothing restarts the operator while a command runs
         simulation.records.wait_until(lambda: simulation.operator.alive)
@@ -90,31 +97,46 @@ class ExactRewinds(Subject):
         flags += [f"--topic={one['topic']}" for one in rewind.get("topics", ())]
         spec = {"mode": "Rewind", "rewind": rewind}
         result, attempt = simulation.workers.create_by_command(name, spec, "group", "rewind", name, *flags)
-        if attempt is None or result.exit_code != 0:
+        if (result.exit_code == 0) != (attempt is not None and attempt.phase == "Completed"):
             simulation.violate(COMPLETES, result.output)
         return attempt, result.output.splitlines()[-1]
 
     def _check_move(self, rewind, log, time_ms, before, after):
         simulation, to, end = self.simulation, rewind["to"], len(log.entries)
         unread = max(before, log.start)
-        if rewind["onlyBack"] and after > unread:
-            simulation.violate("with onlyBack, no offset moves ahead", f"{log.name}: from {before} to {after}")
+        only_back = rewind["onlyBack"] or to.get("at") != "Latest"
+        if only_back and after > unread:
+            promise = "with onlyBack, no offset moves ahead" if rewind["onlyBack"] else _SKIPS_NOTHING
+            simulation.violate(promise, f"{log.name}: from {before} to {after}")
         if time_ms is not None:
-            has_stayed = rewind["onlyBack"] and after == unread
             for promise, details in list_broken_rules(log, time_ms, after, self.words, self._status):
-                if not has_stayed or "misses" in promise or "deleted" in promise:
+                if after != unread or "misses" in promise or ("deleted" in promise and not self._is_refused):
                     simulation.violate(promise, f"{details}; the Rewind says: {self.words}")
             return
         goal = {"Earliest": log.start, "Latest": end}.get(to.get("at"), to.get("offset", before + to.get("shift", 0)))
-        expected = max(log.start, min(goal, unread if rewind["onlyBack"] else end))
+        expected = max(log.start, min(goal, unread if only_back else end))
         if after != expected:
             simulation.violate(EXACT, f"{to} has moved {log.name} from {before} to {after}, and not to {expected}")
-        if max(0, goal) < log.start and not is_warned(self.words, log.name, "StartDeleted", self._status):
+        if after != goal and "already at the requested offsets" in self.words:
+            simulation.violate("a group is said to be at the requested offsets only if it is", self.words)
+        is_told = self._is_refused or is_warned(self.words, log.name, "StartDeleted", self._status)
+        if max(0, goal) < log.start and not is_told:
             simulation.violate("a Rewind to a deleted offset says so", f"{log.name}: {self.words}")
+
+    def _check_first_offset(self, rewind, log, time_ms, after):
+        if after != log.start:
+            self.simulation.violate(_SKIPS_NOTHING, f"{log.name} had no offset, and starts at {after}")
+        if time_ms is not None:
+            for promise, details in list_broken_rules(log, time_ms, after, self.words, self._status):
+                self.simulation.violate(promise, f"{details}; the Rewind says: {self.words}")
+        elif rewind["to"] != _GOALS["Earliest"]:
+            self.simulation.violate(EXACT, f"{rewind} has given {log.name} an offset")
 
     def _check_untouched(self, rewind, log, time_ms):
         wanted = log.list_records(rewind["to"].get("offset", 0)) if time_ms is None else log.list_wanted(time_ms)
-        if wanted and not is_warned(self.words, log.name, "NoCommittedOffset", self._status):
+        if wanted and rewind["to"] == _GOALS["Earliest"]:
+            self.simulation.violate(EXACT, f"{log.name} has got no offset: {self.words}")
+        if wanted and not self._is_refused and not is_warned(self.words, log.name, "NoCommittedOffset", self._status):
             self.simulation.violate("a Rewind names the partitions that get no position", f"{log.name}: {self.words}")
 
     @action(1, place=PLACES)

@@ -41,11 +41,24 @@ class Skips(Subject):
         if attempt.phase != "Completed" or records.get_offsets(name) != expected:
             simulation.violate(COMPLETES, f"the group is at {records.get_offsets(name)}: {attempt.message}")
 
+        if in_both:
+            self._cancel_undo(name, attempt, expected)
         simulation.annotate(attempt.key, {"sluice.dev/undo": "now"})
         records.wait_until(lambda: attempt.phase == "Undone")
         if attempt.phase != "Undone" or records.get_offsets(name) != before:
             simulation.violate(_UNDONE, f"{before} has become {records.get_offsets(name)}: {attempt.message}")
         simulation.delete(attempt.key)
+
+    def _cancel_undo(self, name, attempt, expected):
+        simulation = self.simulation
+        simulation.kafka.join(name, name, _MEMBER)
+        simulation.annotate(attempt.key, {"sluice.dev/undo": "by mistake"})
+        simulation.wait(3)
+        simulation.annotate(attempt.key, {"sluice.dev/cancel": "now"})
+        simulation.kafka.leave(name)
+        is_told = simulation.records.wait_until(lambda: "its undo was cancelled" in attempt.message)
+        if not is_told or simulation.records.get_offsets(name) != expected:
+            simulation.violate("an undo that was cancelled while it waited moves nothing", attempt.message)
 
     @action(0.5, is_epilogue=True, committer=COMMITTERS)
     def stall(self, committer):
@@ -77,7 +90,6 @@ class Skips(Subject):
         return name
 
     def _request(self, name, how, partitions):
-        """Only the manifest asks for the direction. The commands have to take it from the plan."""
         simulation = self.simulation
         simulation.records.heal()  # nothing restarts the operator while a command runs
         simulation.records.wait_until(lambda: simulation.operator.alive)
@@ -89,7 +101,7 @@ class Skips(Subject):
         words = ["group", "rewind", name, "--name", name]
         if how == "replay create":
             words = ["replay", "create", name, "--rewind", name, "--wait=10m"]
-        flags = [f"--topic={name}:{','.join(map(str, partitions))}", f"--to={_POISON + 1}", "--yes"]
+        flags = [f"--topic={name}:{','.join(map(str, partitions))}", f"--to={_POISON + 1}", "--only-forward", "--yes"]
         result, attempt = simulation.workers.create_by_command(
             name, spec, *words, *flags, "--cluster=kafka/demo", "-n", "shop"
         )
