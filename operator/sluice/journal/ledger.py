@@ -25,6 +25,7 @@ them inside the plan.
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncGenerator, Callable, Collection, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
@@ -64,6 +65,7 @@ _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
 _BESIDE_PLAN: Final = ("expressionRules", "warningCodes", "gaps")
 """Fields of the plan that are stored at the top level of an entry. Release 0.6.0 fails on them inside the plan."""
+_COMPLETED_AT: Final = re.compile(r'\{"state":"completed",.*"maxBatchBytes":\d+,"at":"([^"]+)"')
 
 
 class LedgerState(StrEnum):
@@ -352,17 +354,20 @@ class Ledger:
         return bool(await self.values(lambda of, _: of.partition(":")[2] == key))
 
     async def find_replays(
-        self, topic_ids: Collection[str], wanted: Callable[[str], bool] = lambda _key: True
+        self, topic_ids: Collection[str], wanted: Callable[[str], bool] = lambda _key: True, since: str = ""
     ) -> AsyncGenerator[KnownReplay | UnreadableEntry]:
         """Yield each replay whose key is ``wanted``, and whose ledger entry mentions one of these Kafka topic ids.
 
-        Entries are parsed one at a time, because a plan can be large.
+        Entries are parsed one at a time, because a plan can be large. Those of replays that completed before the time
+        ``since`` aren't parsed or yielded.
 
         Raises:
             KafkaUnreachableError: the ledger can't be read, or an entry disappeared while it was read.
         """
         async with aclosing(self._find_texts(topic_ids, wanted)) as texts:
             async for key, text, has_started in texts:
+                if since and (completed := _COMPLETED_AT.match(text)) and completed[1] < since:
+                    continue
                 try:
                     entry = await _parse(key, text)
                 except ValueError:

@@ -92,7 +92,7 @@ def test_a_copy_into_a_topic_in_use_is_still_refused_after_the_producers_have_st
     simulation.kafka.create_topic("found", 2, KEEP)
     simulation.wait(1)
     transaction = simulation.kafka.begin()
-    simulation.kafka.produce("found", 0, NewRecord(b"k", b"live"), transaction=transaction)
+    simulation.kafka.produce("found", 0, NewRecord(b"0", b"live"), transaction=transaction)
     simulation.kafka.commit(transaction)
     assert "is being written to" in reader.run(COPY, exit_code=1)
     simulation.skip(600, looks=1)

@@ -5,7 +5,12 @@ import pytest
 from harness.replay_checks.copy_rules import PLACE
 from harness.simulation.history import story
 from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import ViolationError
 from harness.simulation.subjects.copying.specs import write_time
+from sluice.engine.replay.planning import target_checks, target_order
+from sluice.plan.replay.planning.key_placement import warn_of_unknown_partitioner
+from sluice.plan.replay.planning.target_order import explain_newer_record
+from sluice.plan.warnings.stored_warnings import add_warnings
 
 
 def _empty(simulation, *partitions):
@@ -123,3 +128,29 @@ def test_a_filtered_copy_into_a_compacted_topic_writes_the_tombstones_that_the_m
         deleted = {one.key for one in simulation.kafka.find_partition("latest", 0).records() if one.value is None}
         assert b"there" in deleted
         assert b"unknown" not in deleted
+
+
+def _copy_one_record(simulation, key, **target):
+    """Copy a record that is newer than all in the target, with the default ordering."""
+    _empty(simulation, 0)
+    simulation.kafka.produce("orders", 0, NewRecord(key, b"{}", (), simulation.kafka.now_ms() + 2 * 86_400_000))
+    source = {"topic": "orders", "range": {"partitions": [0]}}
+    simulation.copying.copy(spec={"source": source, "target": {"topic": "copy", **target}})
+
+
+def test_a_needless_refusal_for_the_order_fails_the_history(monkeypatch):
+    async def refuse(_admin, spec, *_):
+        return explain_newer_record(spec, "copy", 0, 0)
+
+    monkeypatch.setattr(target_order, "explain_newer_records", refuse)
+
+    with pytest.raises(ViolationError, match="a valid replay isn't refused"), story("copying", 1) as simulation:
+        _copy_one_record(simulation, b"z")
+
+
+def test_a_needless_refusal_for_the_places_of_keys_fails_the_history(monkeypatch):
+    refusal = [warn_of_unknown_partitioner("copy")]
+    monkeypatch.setattr(target_checks, "place_keys", lambda _spec, plan, *_: add_warnings(plan, refusal))
+
+    with pytest.raises(ViolationError, match="a valid replay isn't refused"), story("copying", 1) as simulation:
+        _copy_one_record(simulation, None, partitioning="ByKey")

@@ -12,17 +12,17 @@ PROMISES = {
     "altered": "a completed replay has altered nothing",
 }
 """The promise that each harm breaks."""
-SELECTED_TWICE, DELETED_BY_CLIENT = "selected by two filters", "deleted by a client"
-COUNTED = frozenset({SELECTED_TWICE, DELETED_BY_CLIENT})
+DELETED_BY_CLIENT = "deleted by a client"
+COUNTED = frozenset({DELETED_BY_CLIENT})
 """Effects that somebody has requested, but that may surprise the user. Neither a spec nor a setting shows them."""
 
 
 class Inspection:
-    """Create it just before the ReplayJob. ``earlier`` is the request that has completed before, if any."""
+    """Create it just before the ReplayJob."""
 
-    def __init__(self, simulation, topics, situation, request, earlier):
+    def __init__(self, simulation, topics, situation, request):
         self._simulation, self._topics, self._situation = simulation, topics, situation
-        self._request, self._earlier = request, earlier
+        self._request = request
         self._requested = simulation.now
         self._ends = topics.list_target_ends()
         logs = simulation.kafka.topics[topics.source].partitions
@@ -135,12 +135,8 @@ class Inspection:
 
     def _name_harm(self, harm, other):
         """The harm that a copy does beside another record, unless the user has asked for both of them."""
-        if self._is_new(other) or other.original.topic != self._topics.source:
-            return [harm]
-        if self._request.run_id:
-            return []
-        filters = self._request.filter, self._earlier.filter
-        return [SELECTED_TWICE if all(filters) and not filters[0].is_comparable(filters[1]) else harm]
+        is_earlier_copy = not self._is_new(other) and other.original.topic == self._topics.source
+        return [] if is_earlier_copy and self._request.run_id else [harm]
 
     def _is_in_place(self, entry):
         topics, situation = self._topics, self._situation

@@ -33,10 +33,6 @@ class Filter(NamedTuple):
             return (original.record.key or b"").decode() in self.accepted
         return original.order is not None and original.order["country"] in self.accepted
 
-    def is_comparable(self, other):
-        """Whether the two filters alone show if they overlap."""
-        return self == other or self.part == other.part != "value"
-
 
 class Request(NamedTuple):
     """``start`` is a bound of a manifest, and ``since`` and ``until`` are seconds."""

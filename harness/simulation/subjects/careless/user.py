@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.careless.harms import COUNTED, DELETED_BY_CLIENT, PROMISES, SELECTED_TWICE, Inspection
+from harness.simulation.subjects.careless.harms import COUNTED, DELETED_BY_CLIENT, PROMISES, Inspection
 from harness.simulation.subjects.careless.requests import list_requests
 from harness.simulation.subjects.careless.situations import complete_situation, draw_situation
 from harness.simulation.subjects.careless.topics import DAY, TopicPair
@@ -21,9 +21,9 @@ _HARMS_OF_CAUSE = {
     "UndatedRecords": {"undated"},
     "EmptyUndatedRange": {"undated"},
     "KeysSplit": {"misplaced", "reordered"},
-    **{cause: {"repeated", "reordered", SELECTED_TWICE} for cause in ("CopiedBefore", "runId")},
+    **{cause: {"repeated", "reordered"} for cause in ("CopiedBefore", "runId")},
     **{code: {"altered"} for code in ("FieldsDropped", "ValuesUnconverted", "SchemaIdsUnchanged")},
-    "ordering": {"reordered", SELECTED_TWICE},
+    "ordering": {"reordered"},
 }
 """What a user agrees to by overriding each cause of a refusal."""
 _RETENTION_CHECK_SECONDS = 300
@@ -58,21 +58,20 @@ class CarelessUser(Subject):
         chance = random.Random(f"records {simulation.seed} {situation}")  # noqa: S311 - it has to be repeatable
         self._situation, self._secret = complete_situation(situation), secretly or {}
         self._topics = TopicPair(simulation, f"orders-{next(self._numbers)}", self._situation, chance)
-        self._attempts, self.outcomes, earlier = {}, [], None
+        self._attempts, self.outcomes = {}, []
         self._has_committed = self._has_waited = False
         for request in list_requests(self._topics, self._situation, simulation.now):
-            outcome = self._request(request, earlier)
+            outcome = self._request(request)
             self.outcomes.append(outcome)
             self._count(outcome)
             if outcome.phase != "Completed" or outcome.harms:
                 break  # a second replay couldn't be judged by itself
-            earlier = request
         self._topics.end_transaction()
 
-    def _request(self, request, earlier):
+    def _request(self, request):
         simulation, causes, first = self.simulation, frozenset(), None
         while True:
-            inspection = Inspection(simulation, self._topics, self._situation, request, earlier)
+            inspection = Inspection(simulation, self._topics, self._situation, request)
             attempt = self._run(request, causes)
             if attempt.phase != "Refused":
                 break

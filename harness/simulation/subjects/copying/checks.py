@@ -9,6 +9,7 @@ from harness.simulation.subjects.plan_warnings import list_warned
 
 _LOOK_AHEAD_BYTES = 900_000
 """A little less than the manual's 1 MiB, which also counts the headers of batches."""
+_ORDER_CAUSES = re.compile(r"\S+ has newer records|\S+ is compacted|has copied later records")
 
 
 class CopyRun:
@@ -28,9 +29,13 @@ class CopyRun:
 
     def check_refusal(self, message):
         """``message``: that of the API server, or of the ReplayJob."""
-        if not self.prediction.refusals and not any(code in message for code in self.prediction.doubts):
+        causes = (*self.prediction.refusals, *self.prediction.doubts)
+        offered = re.search(r"spec\.accept: \[(.*?)\]", message)
+        named = {*(offered[1].split(", ") if offered else ()), *_ORDER_CAUSES.findall(message)}
+        # A doubt excuses only its own cause, and not the others that the message names.
+        if not causes or named.difference(causes, self.spec.get("accept", ())):
             self._violate("a valid replay isn't refused", message)
-        if not any(re.search(cause, message) for cause in (*self.prediction.refusals, *self.prediction.doubts)):
+        if not any(re.search(cause, message) for cause in causes):
             self._violate("a refusal names its cause", f"{message} has none of {self.prediction.refusals}")
 
     def check_plan(self):

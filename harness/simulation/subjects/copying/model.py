@@ -24,14 +24,14 @@ class SourceLog(NamedTuple):
         records: those that a ``read_committed`` consumer gets, once the open transaction is committed.
         first_ms: the timestamp of the first record that is left, even if it was aborted.
         deleted: the records that were before ``start``.
-        has_undated: whether any record has no timestamp, even if it was aborted.
+        written: all records, with the aborted ones, which the samples of a plan may contain.
     """
 
     records: list
     start: int
     first_ms: int | None
     deleted: list
-    has_undated: bool
+    written: list
 
 
 class TargetTopic(NamedTuple):
@@ -100,7 +100,7 @@ class Prediction:
 
     Attributes:
         refusals: a regular expression for each reason to refuse the spec. If there is one, the rest means nothing.
-        doubts: the codes of risks for which the spec may be refused, depending on what a plan samples.
+        doubts: the causes for which the spec may be refused, depending on what a plan samples.
         copies: by span, what is written, in this order.
         failures: by span, the offset of each record that ends the replay, with the reason of the condition.
         counts: fields of ``status.progress``.
@@ -259,7 +259,7 @@ def _list_range_risks(spec, span, situation):
             yield "StartDeleted", has_no_older and any(map(span.has, log.deleted))
         elif 0 < start.value < min(log.start, end.value if end.by == "offset" else math.inf):
             yield "StartDeleted", True
-    if is_by_time and log.has_undated:
+    if is_by_time and any(record.timestamp == NO_TIMESTAMP for record in log.written):
         yield from (("UndatedRecords", False), ("EmptyUndatedRange", False))
     if end.by == "timestamp" and end.value > (situation.now + to_seconds("1d")) * 1000:
         yield "EndNotReached", True
@@ -269,20 +269,30 @@ def _list_target_risks(spec, span, situation):
     """As `_list_range_risks`, for the places of keys, and for the records that the target already has."""
     logs, target = situation.sources[span.source], situation.targets[span.target]
     records = [record for record in logs[span.partition].records if span.has(record)]
+    sampled = [record for record in logs[span.partition].written if span.has(record)]
     partitioning = spec["target"].get("partitioning", "Preserve")
-    if partitioning == "ByKey":  # the keys are in random partitions, so they may fit no partitioner
-        yield "KeysSplit", False
-    elif partitioning == "Preserve" and len(target.partitions) != len(logs):
-        yield "KeysSplit", any(record.key for record in records)
-    if tombstones.are_kept(spec, target) and tombstones.may_miss_copies(spec):
-        yield "TombstonesMissing", False  # only if the plan starts after offset 0, as a changed spec's may
+    if any(record.key is not None for record in sampled):
+        if partitioning == "ByKey":  # the keys are in random partitions, so they may fit no partitioner
+            yield "KeysSplit", False
+        elif partitioning == "Preserve" and len(target.partitions) != len(logs):
+            yield "KeysSplit", any(record.key for record in records)
     if spec.get("ordering", "Refuse") == "Refuse":
-        number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, None)
-        there = target.partitions[number] if number in range(len(target.partitions)) else []
-        if target.is_compacted:
-            yield f"{span.target[1]} is compacted", bool(records and there)
-        # Only a record that no replay has written counts, and the model doesn't know the writers.
-        yield "old values would come after newer ones", False
+        yield from _list_order_risks(spec, span, target, records, sampled)
+
+
+def _list_order_risks(spec, span, target, records, sampled):
+    """Only a record that no replay has written counts, and the model doesn't know the writers."""
+    if "CopiedBefore" in spec.get("accept", ()):  # the user accepts that if another replay had the same topics
+        yield "has copied later records", False
+    number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, None)
+    is_spread = spec["target"].get("partitioning") == "ByKey"
+    there = [one for index, log in enumerate(target.partitions) if is_spread or index == number for one in log]
+    if not (sampled and there):
+        return
+    if target.is_compacted:
+        yield f"{span.target[1]} is compacted", not {one.key for one in records}.isdisjoint(one.key for one in there)
+    elif max(one.timestamp for one in there) > min(one.timestamp for one in sampled):
+        yield f"{span.target[1]} has newer records", False
 
 
 def _list_target_refusals(spec, situation, spans):

@@ -127,7 +127,7 @@ class CopiedTopics:
             start=log.start,
             first_ms=written[0].timestamp if written else None,
             deleted=list(self._deleted[log.place]),
-            has_undated=any(record.timestamp == NO_TIMESTAMP for record in written),
+            written=written,
         )
 
     def _fill_source(self, source, partition):

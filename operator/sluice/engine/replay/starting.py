@@ -32,7 +32,7 @@ from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.planning.estimate import estimate_dry_run, explain_no_estimate
 from sluice.engine.replay.planning.expression_checks import restore_expression_warnings
 from sluice.engine.replay.planning.frozen_plan import make_frozen_plan, recheck_begun, recheck_plan
-from sluice.engine.replay.planning.repeats import check_repeats, hide_own_filter
+from sluice.engine.replay.planning.repeats import hide_own_filter
 from sluice.engine.replay.planning.residency import explain_residency_breach
 from sluice.engine.replay.planning.schemas import recover_schemas
 from sluice.engine.replay.planning.target_checks import check_turn
@@ -205,8 +205,7 @@ async def recheck(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
     why = explain_residency_breach(context, job, everywhere=entry.lasting is not None)
     why = why or explain_missing_confirmation(job.spec, find_at_most_once(context, job, written_topics(job.spec)))
     why = why or await check_still_waiting(context, current.kafkas.target, job, entry.plan)
-    why = why or await check_repeats(context, current.kafkas.target, job, entry)
-    why = why or await check_turn(context, current.kafkas, job, entry.plan)
+    why = why or await check_turn(context, current.kafkas, job, entry)
     if why is None:
         entry, why = await recheck_plan(context, current.kafkas, job, entry)
     if why is not None:
@@ -234,13 +233,12 @@ async def recheck_takeover(job: ReplayJob, current: ReplayPass) -> ReplayReport 
     context = current.context
     kafkas = current.kafkas
     why = await check_still_waiting(context, kafkas.target, job, current.entry.plan)
-    why = why or await check_repeats(context, kafkas.target, job, current.entry)
     plan = current.entry.plan
     positions = {place: at.offset for place, at in (await positions_of(kafkas.target, job)).items()}
     # Without a position, the replay fails instead of copying anything.
     parts = [part.model_copy(update={"start": positions.get(part.place, part.end)}) for part in plan.partitions]
     rest = plan.model_copy(update={"partitions": parts})
-    why = why or await check_turn(context, kafkas, job, rest)
+    why = why or await check_turn(context, kafkas, job, current.entry, rest)
     if why is None:
         current.entry, why = await recheck_begun(context, kafkas, current.ledger, job, current.entry, rest)
     return report_refused(why) if why else None

@@ -1,11 +1,12 @@
 """Reads the settings of target topics that workers follow: largest batch, compression and compaction."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.records.compression import CODEC_NAMES, NONE
+from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 
@@ -28,9 +29,16 @@ async def read_codecs(admin: KafkaAdmin, topics: Sequence[str]) -> dict[str, int
     return {topic: _CODECS[name] for topic, name in names.items() if name in _CODECS}
 
 
+async def read_own_settings(
+    admin: KafkaAdmin, topics: Collection[TopicDescription], keys: Sequence[str], own: OwnSettings
+) -> dict[str, dict[str, str]]:
+    """Some settings of each topic, by its name, without the temporary changes that Sluice has made."""
+    configs = await admin.describe_topic_configs({topic.name: keys for topic in topics})
+    found = {topic.name: own(topic, configs.get(topic.name, {})) for topic in topics}
+    return {name: {key: one.value for key, one in found[name].items() if one.value is not None} for name in found}
+
+
 async def find_compacted(admin: KafkaAdmin, names: Sequence[str], own: OwnSettings) -> tuple[str, ...]:
     """The topics that are compacted by their own ``cleanup.policy``, whatever a hold has set meanwhile."""
-    topics = await admin.describe_topics(list(names))
-    configs = await admin.describe_topic_configs({name: [CLEANUP_POLICY] for name in topics})
-    policies = {name: own(topics[name], config).get(CLEANUP_POLICY) for name, config in configs.items()}
-    return tuple(sorted(name for name, policy in policies.items() if policy and "compact" in (policy.value or "")))
+    configs = await read_own_settings(admin, (await admin.describe_topics(list(names))).values(), [CLEANUP_POLICY], own)
+    return tuple(sorted(name for name, config in configs.items() if "compact" in config.get(CLEANUP_POLICY, "")))

@@ -86,7 +86,7 @@ async def read_progress(
 
     if not known.begun:
         starts = {part.place: part.start for part in entry.plan.partitions}
-        may_begin = not is_own and entry.state is LedgerState.PLANNED and _has_open_object(context, entry)
+        may_begin = not is_own and entry.state is LedgerState.PLANNED and has_open_object(context, entry)
         return EarlierRun(entry, _describe_replay(known, starts, is_open=may_begin), {}, {})
 
     # Only the positions that the workers have committed in Kafka show the progress.
@@ -103,7 +103,7 @@ async def read_progress(
         partition_counts = (committed[partition].counts for partition in places.values())
         counts = await compute_on_plan(entry.plan, sum, partition_counts, NOTHING)
         handled = collect_handled(entry.plan, {place: committed[partition] for place, partition in places.items()})
-    is_open = is_started and (is_own or _has_open_object(context, entry))
+    is_open = is_started and (is_own or has_open_object(context, entry))
     earlier = replace(_describe_replay(known, copied, is_open=is_open), counts=counts, handled=handled)
     return EarlierRun(entry, earlier, committed, places)
 
@@ -148,7 +148,8 @@ def _describe_replay(known: KnownReplay, copied: Mapping[Place, int], *, is_open
     )
 
 
-def _has_open_object(context: Context, entry: LedgerEntry) -> bool:
+def has_open_object(context: Context, entry: LedgerEntry) -> bool:
+    """Whether a ledger entry's ReplayJob exists, and hasn't ended."""
     body = _find_object(context, entry)
     return body is not None and status_of(body).get("phase") not in ENDED and find_spec(context, entry) is not None
 

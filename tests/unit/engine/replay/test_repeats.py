@@ -6,6 +6,8 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
+from sluice.engine.replay.identity import run_name_of
 from sluice.journal.ledger import LedgerState
 from tests.support.plan_warnings import codes_of
 from tests.unit.engine.replay.planning.failed_replays import delete
@@ -94,6 +96,54 @@ async def test_two_filters_are_refused_only_if_they_provably_overlap(
 
     assert await apply(world, "second", select=second) == phase
     assert ("RepeatsPossible" in codes_of(world.job.status)) == is_warned
+
+
+async def copy_german_order(world, writer=None):
+    """Run a replay whose only copy is an order of 500, which a worker or another ``writer`` commits."""
+    assert await apply(world, "first", select={"value": {"cel": "value.country == 'DE'"}}) == "Running"
+    transaction = world.kafka.begin(writer or f"{run_name_of(world.resource(world.job.key))}-0")
+    world.kafka.produce("target", 0, NewRecord(b"k", b'{"country": "DE", "amount": 500}'), transaction=transaction)
+    world.kafka.commit(transaction)
+    world.traces.at(100, 100, 100)
+    await world.job.reconcile_until("Completed")
+    world.now += timedelta(minutes=1)
+
+
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["object exists", "object is gone"])
+@pytest.mark.parametrize(
+    ("cel", "phase"),
+    [
+        ("value.amount > 100", "Refused"),
+        ("value.amount > 1000", "Running"),
+        ("value.country == 'FR'", "Running"),
+        ("value.missing > 100", "Running"),
+        ("offset < 1", "Running"),
+    ],
+)
+async def test_filters_overlap_if_one_selects_a_copy_of_the_other(world, cel, phase, is_deleted):
+    await copy_german_order(world)
+    if is_deleted:
+        await delete(world)
+
+    assert await apply(world, "second", select={"value": {"cel": cel}}) == phase
+
+
+async def test_a_record_of_another_producer_does_not_prove_that_filters_overlap(world):
+    await copy_german_order(world, writer="shop-checkout")
+
+    assert await apply(world, "second", select={"value": {"cel": "value.amount > 100"}}) == "Running"
+
+
+async def test_a_filter_that_needs_an_approval_reveals_nothing_of_the_copies_before_it_may_start(world):
+    await copy_german_order(world)
+    put_cluster(world, {}, replayPolicy={"approvals": 1})
+    assert await apply(world, "second", select={"value": {"cel": "value.amount > 100"}}) == "AwaitingApproval"
+    put_cluster(world, {})
+
+    await world.job.reconcile()
+
+    assert world.job.phase == "Refused"
+    assert ACCEPT in world.job.message()
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,6 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import Ordering
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of, positions_of
-from sluice.engine.replay.planning.repeats import warn_of_other_copies
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.earlier_replays import (
     EarlierRun,
@@ -70,9 +69,6 @@ from sluice.plan.replay.recreated_topics import (
     name_sources,
     skips_by_provenance,
 )
-from sluice.plan.warnings.stored_warnings import (
-    add_warnings,
-)
 
 _AGAIN_SECONDS: Final = 15.0
 
@@ -85,7 +81,7 @@ def hashes_of(job: ReplayJob) -> ReplayHashes:
 async def subtract_earlier_copies(
     context: Context, admin: KafkaAdmin, job: ReplayJob, planned: PlanResult
 ) -> PlanResult:
-    """Remove from a plan what earlier specs of the same ReplayJob have copied, and warn of other replays' copies.
+    """Remove from a plan what earlier specs of the same ReplayJob have copied.
 
     The result has no plan if the replay is refused. Raise `KafkaUnreachableError` if the earlier positions can't be
     read now, or a transaction is committing them.
@@ -103,8 +99,7 @@ async def subtract_earlier_copies(
         return remainder
     if skips_by_provenance(job.spec) and (why := await _check_marks(context, admin, job, remainder.plan)) is not None:
         return PlanResult(None, why)
-    repeats = await warn_of_other_copies(context, admin, job, remainder.plan)
-    return replace(remainder, plan=add_warnings(remainder.plan, repeats))
+    return remainder
 
 
 async def _check_marks(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> str | None:

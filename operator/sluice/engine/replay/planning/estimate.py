@@ -208,6 +208,16 @@ def build_trial_rules(spec: ReplayJobSpec, plan: ReplayPlan, schemas: Schemas) -
     return replace(rules, keeps_tombstones=any(name in spec.targets for name in plan.tombstone_targets or ()))
 
 
+async def find_matching(rules: Mapping[str, RecordRules], batches: Sequence[DryRunBatch]) -> list[bool]:
+    """For each of the first batches, whether the rules of its topic select a record. Empty if the trial fails."""
+    try:
+        result = await _run_trial_process(DryRunInput(rules, _limit_bytes(batches)))
+    except (MemoryError, RuntimeError, OSError) as error:
+        logger.warning("a filter can't be tested against the copies of other replays: %r", error)
+        return []
+    return [] if result.problem else [batch.taken > 0 for batch in result.batches]
+
+
 def _build_trial_routing(job: ReplayJob, plan: ReplayPlan) -> RedriveRules | None:
     """Rules that route dead letters, or None. Pointers aren't resolved: such letters count as they are."""
     redrive_rules = build_redrive_rules(job, plan, defaultdict(int))

@@ -122,8 +122,9 @@ async def make_frozen_plan(
         of_retention = await checks.check_retention()
         checked = add_warnings(await checks.place_keys(), [*of_retention, *await checks.check_tombstones()])
         checks.wait_for_topics(read_warnings(checked), has_problems=problems is not None)
-        problems = join_sentences(filter(None, [problems, *await checks.check_order()])) or None
-        planned = replace(planned, plan=checked)
+        repeats, of_order = await checks.compare_with_others()
+        problems = join_sentences(filter(None, [problems, *of_order])) or None
+        planned = replace(planned, plan=add_warnings(checked, repeats))
     if problems is not None or planned.plan is None:
         refusal = join_sentences(filter(None, [problems, planned.refusal]))
         return PlanWithSchemas(PlanResult(None, refusal, refused_plan=planned.plan), schemas)

@@ -15,6 +15,7 @@ from sluice.engine.replay.archive import OpenedSource
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.active_producers import live_writers
 from sluice.engine.replay.planning.archived_log import ArchivedLog
+from sluice.engine.replay.target_settings import read_own_settings
 from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
@@ -142,10 +143,9 @@ async def _describe_source_config(
 ) -> dict[str, str] | None:
     """The settings that decide how long the source keeps its records; None if Sluice may not describe them."""
     try:
-        configs = (await admin.describe_topic_configs({source.name: SOURCE_CONFIGS})).get(source.name, {})
+        return (await read_own_settings(admin, [source], SOURCE_CONFIGS, own))[source.name] or None
     except KafkaRefusedError:
         return None
-    return {key: value.value for key, value in own(source, configs).items() if value.value is not None} or None
 
 
 def _list_requested_ranges(
@@ -239,8 +239,7 @@ async def _observe_target(
     admin: KafkaAdmin, topic: TopicDescription, now: datetime, own: OwnSettings
 ) -> tuple[TargetTopic, ReplayWarning | None]:
     """A topic that records go to, and a warning if it may have writers that weren't noticed."""
-    configs = (await admin.describe_topic_configs({topic.name: TARGET_CONFIGS})).get(topic.name, {})
-    config = {key: value.value for key, value in own(topic, configs).items() if value.value is not None}
+    config = (await read_own_settings(admin, [topic], TARGET_CONFIGS, own))[topic.name]
     writers = await live_writers(admin, topic, now)
     return TargetTopic(topic, config, writers.live), writers.warning
 

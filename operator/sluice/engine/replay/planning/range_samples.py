@@ -3,7 +3,7 @@
 import asyncio
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -35,6 +35,11 @@ _FETCHES: Final = 4
 """Fetches for one sample. Each may end with its segment, or have only a transaction marker."""
 _STEPS: Final = 8
 """Windows in which the last records of a range by time are searched, since later records may follow them."""
+_LONG_FETCHES: Final = 256
+"""Fetches that the partitions of a long read share, though each partition gets at least two."""
+_LONG_BYTES: Final = 256 * 1024
+_MOST_WHOLE: Final = 100_000
+"""Offsets up to which a range or a topic is read whole."""
 
 
 class RangeSampler:
@@ -94,6 +99,12 @@ class RangeSampler:
             return record.timestamp
         original_ms = find_original_time(self._spec.redrive.format, _list_headers(record))
         return record.timestamp if original_ms is None else original_ms
+
+    async def read_whole(self) -> dict[int, int] | None:
+        """The result of `read_key_times` for the whole range."""
+        return await read_key_times(
+            self._read_at, self._ranges, lambda place, batch: self._each_copied(place, batch, self._ranges[place])
+        )
 
     async def read_keys(self) -> KeySample | None:
         """Keys from both ends of the range, because recent records hide added partitions. None if access is denied."""
@@ -180,12 +191,43 @@ async def sample_latest_keys(admin: KafkaAdmin, topic: TopicDescription, beside:
     return await asyncio.to_thread(infer_partitioner, places, len(topic.partitions), hash_key)
 
 
-async def read_logs(admin: KafkaAdmin, topic: TopicDescription) -> dict[TopicPartition, range]:
-    """The offsets of those partitions of a topic that aren't empty."""
+async def walk_logs(
+    read_at: ReadAt, ranges: Mapping[TopicPartition, range], is_enough: Callable[[TopicPartition, RecordBatch], bool]
+) -> set[TopicPartition]:
+    """As `walk_ranges`, for up to 64 MiB of all partitions together."""
+    count = max(1, len(ranges))
+    size = min(_LONG_BYTES, _LONG_FETCHES * _LONG_BYTES // (2 * count))
+    return await walk_ranges(read_at, ranges, is_enough, fetches=max(2, _LONG_FETCHES // count), size=size)
+
+
+async def read_key_times(
+    read_at: ReadAt,
+    ranges: Mapping[TopicPartition, range],
+    each: Callable[[TopicPartition, RecordBatch], Iterator[Record]] = lambda _, batch: each_record(batch),
+) -> dict[int, int] | None:
+    """The oldest timestamp by the hash of each key, or of None. The result is None unless all records were read."""
+    times: dict[int, int] = {}
+
+    def note_keys(place: TopicPartition, batch: RecordBatch) -> bool:
+        for record in each(place, batch):
+            key = hash(_read_key(record))
+            times[key] = min(record.timestamp, times.get(key, record.timestamp))
+        return False
+
+    with suppress(KafkaRefusedError):
+        if sum(map(len, ranges.values())) <= _MOST_WHOLE and not await walk_logs(read_at, ranges, note_keys):
+            return times
+    return None
+
+
+async def read_logs(
+    admin: KafkaAdmin, topic: TopicDescription, *, with_emptied: bool = False
+) -> dict[TopicPartition, range]:
+    """The offsets of those partitions of a topic that have records, or ``with_emptied`` have ever had some."""
     places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
     ends = {place: end for place, end in (await admin.latest_offsets(places)).items() if end}
     starts = await admin.earliest_offsets(list(ends))
-    return {place: range(starts[place], ends[place]) for place in sorted(ends) if starts[place] < ends[place]}
+    return {at: range(starts[at], ends[at]) for at in sorted(ends) if with_emptied or starts[at] < ends[at]}
 
 
 def _spread(ranges: Mapping[TopicPartition, range], most: int) -> dict[TopicPartition, range]:

@@ -1,65 +1,42 @@
 """Compares a replay with the other replays in the ledger that write to the same topics, one at a time."""
 
 import asyncio
-from collections.abc import Callable, Mapping
-from contextlib import aclosing
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import aclosing, suppress
 from dataclasses import replace
 
 from sluice.api.base import DRY_RUN_OF
 from sluice.api.objects import ReplayJob, cluster_key
-from sluice.api.replay_plan import Place, ReplayPlan
-from sluice.api.replay_risks import Risk
+from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_selection import Selection
 from sluice.api.replay_spec import Mode, ReplayJobSpec
-from sluice.engine.replay.identity import ledger_key_of, positions_of
-from sluice.engine.runtime.earlier_replays import compute_on_plan, find_spec, read_progress
+from sluice.engine.replay.approval import count_needed_approvals
+from sluice.engine.replay.clusters import ReplayClusters, workers_of
+from sluice.engine.replay.identity import ledger_key_of
+from sluice.engine.replay.planning.matching_copies import FORGOTTEN, match_copies
+from sluice.engine.replay.planning.range_samples import read_logs
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.earlier_replays import compute_on_plan, find_spec, has_open_object, read_progress
 from sluice.engine.runtime.erasure_hmac import read_hmac_key
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.workers.listener_choice import preview_grant
 from sluice.journal.ledger import KnownReplay, LedgerEntry, UnreadableEntry
-from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.records.key_partition import hash_murmur2
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.ledger_key import ledger_key
+from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.planning.deleted_copies import TargetStart
 from sluice.plan.replay.planning.duplicate_warnings import RepeatFacts, RepeatFinder, is_new_rival
 from sluice.plan.replay.planning.earlier_replays import EarlierReplay, ReplayHashes, is_same_run, target_ids
 from sluice.plan.replay.planning.filter_overlap import FilterOverlap, FilterSummary, summarize_filter
-from sluice.plan.replay.planning.refusal import explain_refusal
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
+from sluice.plan.replay.planning.target_order import ReplayOrder
+from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.recreated_topics import skips_by_provenance, written_topic_ids
 from sluice.plan.restore.replays_with_old_offsets import list_restored_sources, move_to_restored_sources
 from sluice.plan.restored_topics import NOT_RESTORED, RestoredTopics
+from sluice.plan.warnings.stored_warnings import find_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
-
-
-async def warn_of_other_copies(
-    context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan
-) -> list[ReplayWarning]:
-    """Warn of the other replays that copy some of a new plan's records to the same targets."""
-    real_name = job.annotations.get(DRY_RUN_OF) if job.spec.dry_run else None
-    key = ledger_key(job.namespace, real_name or job.name, job.spec)
-
-    def is_other(other: str) -> bool:
-        """Whether to warn of a replay: not of the ReplayJob that a dry run stands for, which would continue."""
-        return other != key and not (real_name and is_same_run(key, other))
-
-    return await _RepeatSearch(context, admin, job, plan, key).run(is_other, lambda _: True, {})
-
-
-async def check_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> str | None:
-    """The reason not to start or continue a Copy: another replay has taken on some of its records since its plan."""
-    if job.spec.mode is not Mode.COPY or Risk.COPIED_BEFORE in (job.spec.accept or ()):
-        return None
-    key = ledger_key_of(job)
-    positions = {place: position.offset for place, position in (await positions_of(admin, job)).items()}
-    warnings = await _RepeatSearch(context, admin, job, entry.plan, key).run(
-        lambda other: other != key and not is_same_run(key, other),
-        lambda other: is_new_rival(key, entry.plan, other, takes_over=entry.uid != job.uid),
-        positions,
-    )
-    # The other risks are about restores and upgrades, which happened before the plan was judged.
-    return explain_refusal(job.spec, [], (warning for warning in warnings if warning.code is WarningCode.COPIED_BEFORE))
+from sluice.schema.schema import Schemas
 
 
 async def hide_own_filter(context: Context, job: ReplayJob, rival: Selection | None = None) -> FilterSummary:
@@ -78,15 +55,99 @@ def _compare_specs(own: ReplayJobSpec, other: ReplayJobSpec) -> FilterOverlap:
     return summary.compare(summarize_filter(other.select, hash_murmur2, own.select))
 
 
-class FilterComparison:
-    """Compares a replay's filter with those of other replays. The HMAC key is read only for a deleted ReplayJob."""
+class ReplayComparison:
+    """One scan of the ledger, which finds a plan's repeats and feeds its ``order``, if it has to keep one.
 
-    def __init__(self, context: Context, job: ReplayJob) -> None:
-        self._context = context
-        self._job = job
+    Progress, targets and the HMAC key are read only for a replay whose plan shows that it can matter.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        kafkas: ReplayClusters,
+        job: ReplayJob,
+        plan: ReplayPlan,
+        schemas: Sequence[Schemas],
+        order: ReplayOrder | None,
+    ) -> None:
+        self._context, self._kafkas, self._admin = context, kafkas, kafkas.target
+        self._job, self._plan, self._schemas, self._order = job, plan, schemas, order
+        self._key = ledger_key_of(job)
         self._hidden_filter: FilterSummary | None = None
+        self._starts: Mapping[str, TargetStart] | None = None
+        self._matches: Mapping[str, bool] | None = None
 
-    async def compare(
+    async def warn_of_other_copies(self) -> list[ReplayWarning]:
+        """Warn of the other replays that copy some of a new plan's records to the same targets."""
+        job = self._job
+        real_name = job.annotations.get(DRY_RUN_OF) if job.spec.dry_run else None
+        key = ledger_key(job.namespace, real_name or job.name, job.spec)
+        if count_needed_approvals(self._context, job, written_topics(job.spec)):
+            self._matches = {}  # a match reveals something of the records, so it is looked for after the approval
+
+        def is_other(other: str) -> bool:
+            """Whether to warn of a replay: not of the ReplayJob that a dry run stands for, which would continue."""
+            return other != key and not (real_name and is_same_run(key, other))
+
+        return await self._scan(key, is_other, lambda _: True, "")
+
+    async def warn_of_new_copies(self, *, takes_over: bool) -> list[ReplayWarning]:
+        """Warn of the replays that have taken on some records of a frozen plan since it was judged."""
+        key, plan = self._key, self._plan
+        is_in_doubt = not takes_over and self._job.spec.select and find_warnings(plan, WarningCode.REPEATS_POSSIBLE)
+        warnings = await self._scan(
+            key,
+            lambda _: True,
+            lambda other: not is_same_run(key, other.key) and is_new_rival(key, plan, other, takes_over=takes_over),
+            "" if is_in_doubt else conditions.format_time(plan.planned_at),
+        )
+        # The other risks are about restores and upgrades, which happened before the plan was judged.
+        return [warning for warning in warnings if warning.code is WarningCode.COPIED_BEFORE]
+
+    async def _scan(
+        self, key: str, is_other: Callable[[str], bool], counts: Callable[[EarlierReplay], bool], since: str
+    ) -> list[ReplayWarning]:
+        """Warn of the replays that ``is_other`` selects by key, and that ``counts`` selects by their progress."""
+        repeats = await asyncio.to_thread(RepeatFinder, self._job.spec, self._plan, key)
+        restored = await self._read_restored_sources()
+        ledger = self._context.ledgers.open(self._admin)
+        async with aclosing(ledger.find_replays(target_ids(self._plan), lambda one: one != self._key, since)) as found:
+            async for known in found:
+                if isinstance(known, UnreadableEntry):
+                    if is_other(known.key):
+                        repeats.add_unreadable(known.key)
+                    continue
+                entry, names = self._follow_restore(known, restored)
+                overlaps = is_other(entry.key) and await compute_on_plan(entry.plan, repeats.overlaps, entry.plan)
+                await self._compare(replace(known, entry=entry), names, repeats if overlaps else None, counts)
+        return repeats.warnings()
+
+    async def _compare(
+        self,
+        known: KnownReplay,
+        restored: tuple[str, ...],
+        repeats: RepeatFinder | None,
+        counts: Callable[[EarlierReplay], bool],
+    ) -> None:
+        entry, order = known.entry, None if restored else self._order
+        is_open = has_open_object(self._context, entry)
+        if order and not await compute_on_plan(entry.plan, order.needs_progress, entry.key, entry.plan, is_open):
+            order = None
+        if not (order or repeats):
+            return
+        earlier, other_spec = await self._read_progress(known), find_spec(self._context, entry)
+        is_copy = self._job.spec.mode is Mode.COPY
+        filters = await self._compare_filters(entry, earlier, other_spec) if is_copy else FilterOverlap.CERTAIN
+        is_in_doubt = is_copy and repeats is not None and filters is FilterOverlap.UNKNOWN
+        is_proven = is_in_doubt and await self._has_matching_copy(earlier)
+        filters = FilterOverlap.CERTAIN if is_proven else filters
+        if order:
+            await compute_on_plan(entry.plan, order.add, earlier, filters, is_same_run(self._key, entry.key))
+        if repeats and (is_proven or counts(earlier)):
+            facts = replace(await self._find_facts(entry, earlier), filters=filters, restored=restored)
+            await compute_on_plan(earlier.plan, repeats.add, earlier, other_spec, facts)
+
+    async def _compare_filters(
         self, entry: LedgerEntry, earlier: EarlierReplay, other_spec: ReplayJobSpec | None
     ) -> FilterOverlap:
         """Whether records can match both filters. ``other_spec`` is known while the other ReplayJob exists."""
@@ -103,40 +164,17 @@ class FilterComparison:
         self._hidden_filter = self._hidden_filter or await hide_own_filter(self._context, job, Selection())
         return entry.filter.compare(self._hidden_filter)
 
-
-class _RepeatSearch:
-    """One comparison of a plan with the ledger. Targets and the HMAC key are read only if another replay overlaps."""
-
-    def __init__(self, context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan, key: str) -> None:
-        self._context = context
-        self._admin = admin
-        self._job = job
-        self._plan = plan
-        self._key = key
-        self._filters = FilterComparison(context, job)
-        self._starts: Mapping[str, TargetStart] | None = None
-
-    async def run(
-        self, is_other: Callable[[str], bool], counts: Callable[[EarlierReplay], bool], positions: Mapping[Place, int]
-    ) -> list[ReplayWarning]:
-        """Warn of the replays that ``is_other`` selects by key, and that ``counts`` selects by their progress."""
-        context, spec = self._context, self._job.spec
-        repeats = await asyncio.to_thread(RepeatFinder, spec, self._plan, self._key, positions)
-        restored = await self._read_restored_sources()
-        async with aclosing(context.ledgers.open(self._admin).find_replays(target_ids(self._plan), is_other)) as found:
-            async for known in found:
-                if isinstance(known, UnreadableEntry):
-                    repeats.add_unreadable(known.key)
-                    continue
-                entry, names = self._follow_restore(known, restored)
-                if not await compute_on_plan(entry.plan, repeats.overlaps, entry.plan):
-                    continue
-                earlier = await self._read_progress(replace(known, entry=entry))
-                if counts(earlier):
-                    other_spec = find_spec(context, entry)
-                    facts = replace(await self._find_facts(entry, earlier, other_spec), restored=names)
-                    await compute_on_plan(earlier.plan, repeats.add, earlier, other_spec, facts)
-        return repeats.warnings()
+    async def _has_matching_copy(self, other: EarlierReplay) -> bool:
+        """Whether the filter selects one of another replay's copies. The targets are read once for all replays."""
+        if not other.done or other.wrote_nothing:
+            return False
+        if self._matches is None:
+            self._matches = {}
+            grant = await preview_grant(self._context, workers_of(self._job), self._kafkas.connect, dry_run=True)
+            with suppress(KafkaRefusedError):  # the plan then warns that repeats are possible
+                if not grant.withheld:
+                    self._matches = await match_copies(self._admin, self._job.spec, self._plan, self._schemas)
+        return self._matches.get(run_name(other.key), self._matches.get(FORGOTTEN, False))
 
     async def _read_restored_sources(self) -> RestoredTopics:
         """A restore updates the ledger of its own Kafka cluster. Another cluster's ledger keeps the previous ids."""
@@ -163,9 +201,7 @@ class _RepeatSearch:
         # Earlier specs of this ReplayJob copy no more: what they have left is taken before anything begins.
         return replace(run.earlier, open=False) if is_own or known.entry.restored else run.earlier
 
-    async def _find_facts(
-        self, entry: LedgerEntry, earlier: EarlierReplay, other_spec: ReplayJobSpec | None
-    ) -> RepeatFacts:
+    async def _find_facts(self, entry: LedgerEntry, earlier: EarlierReplay) -> RepeatFacts:
         spec = self._job.spec
         if spec.mode is not Mode.COPY:
             return RepeatFacts()
@@ -173,7 +209,6 @@ class _RepeatSearch:
         if self._starts is None or not earlier.ended:
             self._starts = await self._read_target_starts()
         return RepeatFacts(
-            filters=await self._filters.compare(entry, earlier, other_spec),
             emptied=frozenset(id_ for id_, start in self._starts.items() if start.has_lost_copies_of(earlier)),
             is_recognized=not (skips_by_provenance(spec) and entry.marked_as == ()),
         )
@@ -183,14 +218,13 @@ class _RepeatSearch:
         admin = self._admin
         topics = await admin.describe_topics(sorted(written_topic_ids(self._job.spec, self._plan)))
         starts = {}
-        for name, topic in topics.items():
-            places = [TopicPartition(name, partition.id) for partition in topic.partitions]
-            earliest, latest = await admin.earliest_offsets(places), await admin.latest_offsets(places)
+        for topic in topics.values():
+            logs = await read_logs(admin, topic, with_emptied=True)
             try:
-                batches = await admin.batch_times({at: earliest[at] for at in places if earliest[at] < latest[at]})
+                batches = await admin.batch_times({place: log.start for place, log in logs.items() if log})
             except KafkaRefusedError:
                 continue
             # A partition that has only the markers of transactions is empty.
-            times = [one.timestamp_ms for at, one in batches.items() if not one.control or one.last + 1 < latest[at]]
-            starts[topic.id] = TargetStart(times, is_trimmed=any(earliest.values()))
+            times = [one.timestamp_ms for at, one in batches.items() if not one.control or one.last + 1 < logs[at].stop]
+            starts[topic.id] = TargetStart(times, is_trimmed=any(log.start for log in logs.values()))
         return starts

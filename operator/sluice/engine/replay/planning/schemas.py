@@ -24,7 +24,12 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.redrive import origin_topics
-from sluice.plan.replay.planning.schema_conversion import map_versions, restore_mappings, warn_of_unconverted_values
+from sluice.plan.replay.planning.schema_conversion import (
+    map_versions,
+    restore_mappings,
+    warn_of_other_framing,
+    warn_of_unconverted_values,
+)
 from sluice.plan.replay.planning.selection import reads_source_values, reads_target_values
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import split_by_source
@@ -131,6 +136,8 @@ async def warn_of_other_schema(context: Context, job: ReplayJob) -> list[ReplayW
         return []
     source = find_declared_schema(context, job, spec.cluster_ref, spec.source.topic)
     target = find_declared_schema(context, job, destination_cluster(spec), spec.target.topic)
+    if source and target and source.framing != target.framing and spec.validation is None:  # which would notice it
+        return [warn_of_other_framing(spec, source.framing, target.framing)]
     if not (source and source.definition and target and target.definition):
         return []
     return await asyncio.to_thread(warn_of_unconverted_values, spec, Schema.of(source), Schema.of(target))

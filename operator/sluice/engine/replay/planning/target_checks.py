@@ -5,6 +5,7 @@ These checks follow all subtractions from the range, and they read the records t
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.body import Body
@@ -12,21 +13,26 @@ from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_risks import Risk
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import open_source_log
 from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning import target_order
-from sluice.engine.replay.planning.range_samples import RangeSampler, read_logs, sample_latest_keys
-from sluice.engine.replay.target_settings import find_compacted
+from sluice.engine.replay.planning.range_samples import RangeSampler, read_key_times, read_logs, sample_latest_keys
+from sluice.engine.replay.planning.repeats import ReplayComparison
+from sluice.engine.replay.target_settings import find_compacted, read_own_settings
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.holds import all_overrides, own_settings_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topic_objects
+from sluice.journal.ledger import LedgerEntry
 from sluice.kafka.errors import name_cluster_in_errors
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.records.partitioner_inference import KeySample
 from sluice.plan.records.record_expiry import TopicExpiry
 from sluice.plan.replay.planning import pending_topics, target_retention, tombstones
+from sluice.plan.replay.planning.earlier_replays import list_ranges
 from sluice.plan.replay.planning.key_placement import (
     SampledKeys,
     list_grown_targets,
@@ -38,7 +44,7 @@ from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.replay.planning.refusal import explain_refusal, list_unaccepted
 from sluice.plan.replay.planning.target import destination_cluster, explain_reordering
-from sluice.plan.replay.planning.target_order import describe_awaited
+from sluice.plan.replay.planning.target_order import ReplayOrder, describe_awaited
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 from sluice.plan.times import round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
@@ -84,7 +90,7 @@ class TargetChecks:
         sources: Sequence[_SourceCheck],
         written: Mapping[str, _WrittenTopic],
     ) -> None:
-        self._context, self._admin, self._source_label = context, kafkas.target, kafkas.source_label
+        self._context, self._kafkas, self._admin = context, kafkas, kafkas.target
         self._job, self._plan, self._sources, self._written = job, plan, sources, written
 
     @classmethod
@@ -96,12 +102,9 @@ class TargetChecks:
         cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
         # The objects are read before Kafka, so that the settings are no older than a status that reports them.
         bodies = dict(find_topic_objects(context, cluster, topics))
-        configs = await kafkas.target.describe_topic_configs(dict.fromkeys(topics, target_retention.RETENTION_CONFIGS))
         own = _own_in_target(context, job)
-        written = {}
-        for name, topic in topics.items():
-            config = {key: one.value for key, one in own(topic, configs.get(name, {})).items() if one.value is not None}
-            written[name] = _WrittenTopic(topic, bodies.get(name), config)
+        configs = await read_own_settings(kafkas.target, topics.values(), target_retention.RETENTION_CONFIGS, own)
+        written = {name: _WrittenTopic(topic, bodies.get(name), configs[name]) for name, topic in topics.items()}
 
         async def prepare_source(part: ReplayJobSpec, found: PlanInput) -> _SourceCheck:
             parts = [one for one in plan.partitions if one.topic in (None, found.source.name)]
@@ -146,7 +149,7 @@ class TargetChecks:
             return SampledKeys(no_keys if has_none else None, by_topic)
         if not needs_range_keys(source.spec, found, by_topic):
             return SampledKeys(no_keys, by_topic)
-        with name_cluster_in_errors(self._source_label):
+        with name_cluster_in_errors(self._kafkas.source_label):
             return SampledKeys(await source.sampler.read_keys(), by_topic)
 
     async def check_tombstones(self) -> list[ReplayWarning]:
@@ -177,7 +180,7 @@ class TargetChecks:
         target = source.found.target
         limit = target_retention.find_size_limit(source.spec, self._written[target.name].config)
         if limit is not None:
-            with name_cluster_in_errors(self._source_label):
+            with name_cluster_in_errors(self._kafkas.source_label):
                 sizes = await source.sampler.estimate_sizes()
             warnings += target_retention.warn_of_overflow(source.spec, target, limit, sizes)
         return warnings
@@ -196,27 +199,47 @@ class TargetChecks:
         protected = {place.partition for place, first in newer.items() if first.offset is not None}
         return target_retention.warn_of_expiring(topic.name, expiry, arriving, protected)
 
-    # Order
+    # Repeats and order
 
-    async def check_order(self) -> list[str]:
-        """The reasons to refuse a Copy that would put old values after newer ones."""
-        if not target_order.protects_order(self._job.spec):
-            return []
-        targets = [source.found.target for source in self._sources]
+    async def compare_with_others(self) -> tuple[list[ReplayWarning], list[str]]:
+        """Warnings about repeats, and the reasons to refuse a Copy that would put old values after newer ones."""
+        spec = self._job.spec
+        targets = [source.found.target for source in self._sources if target_order.protects_order(spec)]
         logs = await run_concurrently(*(read_logs(self._admin, target) for target in targets))
         compacted = [target.id for target in targets if self._is_compacted(target)]
         filled = [target.id for target, filled_logs in zip(targets, logs, strict=True) if filled_logs]
-        order = await target_order.compare_with_replays(
-            self._context, self._admin, self._job, self._plan, compacted, filled
-        )
-        if order.refusal is not None:
-            return [order.refusal]
-        reasons = []
-        for source, own_logs in zip(self._sources, logs, strict=True):
-            # A target with an active producer is refused for that reason.
-            if not source.found.target_writers:
-                reasons.append(await self._explain_target_records(source, own_logs, order.earlier))
-        return [reason for reason in reasons if reason]
+        schemas = [source.found.schemas for source in self._sources]
+
+        async def compare(plan: ReplayPlan) -> tuple[list[ReplayWarning], ReplayOrder | None]:
+            order = _start_order(self._job, plan, compacted, filled)
+            comparison = ReplayComparison(self._context, self._kafkas, self._job, plan, schemas, order)
+            return await comparison.warn_of_other_copies(), order
+
+        repeats, order = await compare(self._plan)
+        if list_unaccepted(spec, repeats) and (dated := await self._date_ranges()):
+            repeats, order = await compare(dated)
+        if order is None or order.refusal is not None:
+            return repeats, [order.refusal] if order and order.refusal else []
+        reasons = [
+            await self._explain_target_records(source, own_logs, order.earlier)
+            for source, own_logs in zip(self._sources, logs, strict=True)
+            if not source.found.target_writers  # a target with an active producer is refused for that reason
+        ]
+        return repeats, [reason for reason in reasons if reason]
+
+    async def _date_ranges(self) -> ReplayPlan | None:
+        """A plan by offsets that starts at the time of its oldest record, if the ranges are short enough to find that.
+
+        An earlier range by time has all offsets up to the end of its partitions, but none of the later records.
+        """
+        if self._plan.from_time is not None:
+            return None
+        oldest_ms = round_to_ms(self._context.clock())
+        for source in self._sources:
+            if (times := await source.sampler.read_whole()) is None:
+                return None
+            oldest_ms = min([oldest_ms, *times.values()])
+        return self._plan.model_copy(update={"from_time": datetime.fromtimestamp(max(0, oldest_ms) / 1000, UTC)})
 
     async def _explain_target_records(
         self, source: _SourceCheck, logs: Mapping[TopicPartition, range], earlier: set[str]
@@ -228,8 +251,18 @@ class TargetChecks:
         if not receiving:
             return None
         if self._is_compacted(target):
-            return await target_order.explain_replaced_values(self._admin, source.spec, receiving, earlier)
-        return await target_order.explain_newer_records(self._admin, source.spec, receiving, arriving)
+            why = await target_order.explain_replaced_values(self._admin, source.spec, receiving, earlier)
+        else:
+            why = await target_order.explain_newer_records(self._admin, source.spec, receiving, arriving)
+        return why if why and await self._may_share_keys(source, receiving) else None
+
+    async def _may_share_keys(self, source: _SourceCheck, logs: Mapping[TopicPartition, range]) -> bool:
+        """Whether a key may be both in the range and in the target. All records without a key count as one key."""
+        if any(mapping.key for mapping in source.found.schemas.mappings):  # the copies get other bytes
+            return True
+        there = await read_key_times(self._admin.read_at, logs)
+        copied = None if there is None else await source.sampler.read_whole()
+        return there is None or copied is None or not there.keys().isdisjoint(copied)
 
     def _is_compacted(self, topic: TopicDescription) -> bool:
         return "compact" in self._written[topic.name].config.get("cleanup.policy", "")
@@ -243,7 +276,8 @@ class TargetChecks:
             for source in self._sources
             if target_order.protects_order(source.spec)
         )
-        return explain_refusal(self._job.spec, [*filter(None, of_writers), *await self.check_order()], warnings)
+        of_order = (await self.compare_with_others())[1] if target_order.protects_order(self._job.spec) else []
+        return explain_refusal(self._job.spec, [*filter(None, of_writers), *of_order], warnings)
 
     # Topic objects
 
@@ -269,23 +303,44 @@ class TargetChecks:
         )
 
 
-async def check_turn(context: Context, kafkas: ReplayClusters, job: ReplayJob, plan: ReplayPlan) -> str | None:
-    """The reason that a Copy can't start because another replay has started since it was planned, or None.
+async def check_turn(
+    context: Context, kafkas: ReplayClusters, job: ReplayJob, entry: LedgerEntry, rest: ReplayPlan | None = None
+) -> str | None:
+    """The reason that a Copy can't start, or continue with its ``rest``, because of replays since it was planned.
 
     Raises:
         WaitingError: another replay has yet to copy earlier records.
     """
+    admin, plan, order = kafkas.target, rest or entry.plan, None
+    if target_order.protects_order(job.spec):
+        topics = await admin.describe_topics(list(job.spec.targets))
+        compacted = [
+            topics[name].id for name in await find_compacted(admin, list(topics), _own_in_target(context, job))
+        ]
+        filled = [topic.id for topic in topics.values() if await read_logs(admin, topic)]
+        order = _start_order(job, plan, compacted, filled, has_begun=rest is not None)
+    elif job.spec.mode is not Mode.COPY or Risk.COPIED_BEFORE in (job.spec.accept or ()):
+        return None
+    comparison = ReplayComparison(context, kafkas, job, plan, entry.schemas, order)
+    repeats = await comparison.warn_of_new_copies(takes_over=entry.uid != job.uid)
+    why = explain_refusal(job.spec, [order.refusal] if order and order.refusal else [], repeats)
+    if why is None and order and order.awaited:
+        raise WaitingError(Reason.PROGRESSING, describe_awaited(order.awaited), _REPLAY_RETRY_SECONDS)
+    return why
+
+
+def _start_order(
+    job: ReplayJob, plan: ReplayPlan, compacted: Collection[str], filled: Collection[str], *, has_begun: bool = False
+) -> ReplayOrder | None:
     if not target_order.protects_order(job.spec):
         return None
-    admin = kafkas.target
-    topics = await admin.describe_topics(list(job.spec.targets))
-    names = await find_compacted(admin, list(topics), _own_in_target(context, job))
-    compacted = [topics[name].id for name in names]
-    filled = [topic.id for topic in topics.values() if await read_logs(admin, topic)]
-    order = await target_order.compare_with_replays(context, admin, job, plan, compacted, filled)
-    if order.refusal is None and order.awaited is not None:
-        raise WaitingError(Reason.PROGRESSING, describe_awaited(order.awaited), _REPLAY_RETRY_SECONDS)
-    return order.refusal
+    wanted = [span for span in list_ranges(plan) if span.start < span.end]
+    rank = None if has_begun else (plan.planned_at, ledger_key_of(job))
+    order = ReplayOrder(
+        spec=job.spec, wanted=wanted, compacted=frozenset(compacted), filled=frozenset(filled), rank=rank
+    )
+    order.earlier.add(ledger_key_of(job))
+    return order
 
 
 async def find_grown_targets(kafkas: ReplayClusters, job: ReplayJob, plan: ReplayPlan) -> list[str]:

@@ -1,30 +1,18 @@
-"""Reads a Copy's targets and the ledger, to find newer values that the Copy would follow with older ones."""
+"""Reads a Copy's targets, to find newer values that the Copy would follow with older ones."""
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import aclosing
 from typing import Final
 
-from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
-from sluice.api.replay_plan import ReplayPlan
-from sluice.engine.replay.identity import ledger_key_of
-from sluice.engine.replay.planning.repeats import FilterComparison
-from sluice.engine.runtime.earlier_replays import compute_on_plan, find_spec, read_progress
-from sluice.engine.runtime.reconciler import Context
-from sluice.journal.ledger import KnownReplay
+from sluice.engine.replay.planning.range_samples import walk_logs
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.batch_walk import walk_ranges
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.records.batch import RecordBatch
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX, run_name
-from sluice.plan.replay.planning.earlier_replays import is_same_run, list_ranges, target_ids
-from sluice.plan.replay.planning.target import explain_compacted, is_cross_cluster
-from sluice.plan.replay.planning.target_order import ReplayOrder, explain_newer_record, explain_unreadable_target
+from sluice.plan.replay.planning.target import explain_compacted
+from sluice.plan.replay.planning.target_order import explain_newer_record, explain_unreadable_target
 
-_FETCHES: Final = 256
-"""Fetches that the partitions of a target share, though each partition gets at least two."""
-_FETCH_BYTES: Final = 256 * 1024
 _LAST_OFFSETS: Final = 8
 """Offsets at the end of a partition, of which some may be transaction markers."""
 
@@ -32,33 +20,6 @@ _LAST_OFFSETS: Final = 8
 def protects_order(spec: ReplayJobSpec) -> bool:
     """Whether a replay is compared with the records in its target, and with other replays."""
     return spec.mode is Mode.COPY and spec.ordering is Ordering.REFUSE
-
-
-async def compare_with_replays(
-    context: Context,
-    admin: KafkaAdmin,
-    job: ReplayJob,
-    plan: ReplayPlan,
-    compacted: Collection[str],
-    filled: Collection[str],
-) -> ReplayOrder:
-    """Compare a plan with the other replays to its targets. The last arguments are ids, as in `ReplayOrder`."""
-    key = ledger_key_of(job)
-    wanted = [span for span in list_ranges(plan) if span.start < span.end]
-    order = ReplayOrder(spec=job.spec, wanted=wanted, compacted=frozenset(compacted), filled=frozenset(filled))
-    filters = FilterComparison(context, job)
-    order.earlier.add(key)
-    ledger = context.ledgers.open(admin)
-    async with aclosing(ledger.find_replays(target_ids(plan), lambda other: other != key)) as entries:
-        async for known in entries:
-            if isinstance(known, KnownReplay):  # the plan warns of unreadable entries
-                is_own = is_same_run(key, known.entry.key)
-                run = await read_progress(
-                    context, admin, known, is_own=is_own, is_cross_cluster=is_cross_cluster(job.spec)
-                )
-                overlap = await filters.compare(run.entry, run.earlier, find_spec(context, run.entry))
-                await compute_on_plan(run.entry.plan, order.add, run.earlier, overlap, is_own)
-    return order
 
 
 async def explain_replaced_values(
@@ -124,7 +85,5 @@ async def _find_foreign(
             foreign[place] = batch.max_timestamp
         return bool(foreign)
 
-    count = max(1, len(ranges))
-    size = min(_FETCH_BYTES, _FETCHES * _FETCH_BYTES // (2 * count))
-    unread = await walk_ranges(admin.read_at, ranges, note_foreign, fetches=max(2, _FETCHES // count), size=size)
+    unread = await walk_logs(admin.read_at, ranges, note_foreign)
     return foreign, unread

@@ -4,12 +4,12 @@
 against, and those that Sluice can't prove, have other codes.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.replay_plan import Place, ReplayPlan
+from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import (
@@ -20,7 +20,6 @@ from sluice.plan.replay.planning.earlier_replays import (
     is_other_run,
     list_ranges,
     pair_ranges,
-    ranges_from,
 )
 from sluice.plan.replay.planning.filter_overlap import FilterOverlap
 from sluice.plan.replay.planning.gaps import read_gaps
@@ -82,14 +81,12 @@ _NO_FACTS: Final = RepeatFacts()
 class RepeatFinder:
     """Compares a plan with other replays, one at a time, and warns of records that would be copied twice."""
 
-    def __init__(
-        self, spec: ReplayJobSpec, plan: ReplayPlan, key: str = "", positions: Mapping[Place, int] | None = None
-    ) -> None:
-        """``key`` is the replay's ledger key. If it has begun, only the offsets from its ``positions`` on count."""
+    def __init__(self, spec: ReplayJobSpec, plan: ReplayPlan, key: str = "") -> None:
+        """``key`` is the replay's ledger key."""
         self._spec = spec
         self._plan = plan
         self._key = key
-        self._wanted = index_ranges(ranges_from(list_ranges(plan), positions or {}))
+        self._wanted = index_ranges(list_ranges(plan))
         self._gaps = read_gaps(plan)
         self._named: list[tuple[bool, str, str, ReplayWarning]] = []
         """Each warning after the values by which it is sorted: whether it refuses, and its replay's time and key."""

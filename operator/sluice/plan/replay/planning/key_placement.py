@@ -151,8 +151,19 @@ def _check_preserved(spec: ReplayJobSpec, found: PlanInput, sampled: SampledKeys
         difference = f"uses the partitioner {known} instead of {of_source[0]}"
     else:
         return []
-    allows_by_key = known is not Partitioner.CUSTOM and not reads_target(spec)
-    return [warn_of_copied_partition_numbers(found.source.name, found.target.name, difference, by_key=allows_by_key)]
+    by_key = known is not Partitioner.CUSTOM and not reads_target(spec)
+    advice = _advise_by_key(found, sampled, of_source) if by_key else ""
+    return [warn_of_copied_partition_numbers(found.source.name, found.target.name, difference, advice)]
+
+
+def _advise_by_key(found: PlanInput, sampled: SampledKeys, of_source: Sequence[Partitioner]) -> str:
+    """All that ``ByKey`` needs, so that following the advice leads to no second refusal."""
+    name, steps = found.target.name, ["set spec.target.partitioning to ByKey"]
+    if name not in found.declared.partitioners and not _choose(sampled.by_topic[name], [of_source], sampled.in_range):
+        steps.append(f"set spec.partitioner in the Topic object of {name}")
+    if _check_source_order(found, sampled.in_range):
+        steps.append("copy the ranges before and after the source's keys changed their partitions one after the other")
+    return f"{' and '.join(steps)}, or "
 
 
 def list_grown_targets(
@@ -215,12 +226,11 @@ def _warn_of_route(spec: ReplayJobSpec, found: PlanInput, route: Destination) ->
 
 
 @warning_sentence(WarningCode.KEYS_SPLIT)
-def warn_of_copied_partition_numbers(source: str, target: str, difference: str, *, by_key: bool) -> str:
+def warn_of_copied_partition_numbers(source: str, target: str, difference: str, advice: str) -> str:
     """A Copy keeps partition numbers, although the target's producers place keys differently."""
-    solution = "set spec.target.partitioning to ByKey, or " if by_key else ""
     return (
         f"topic {target} {difference}, but the records of {source} would keep their partition numbers, so records with "
-        f"the same key would end up in two partitions: {solution}copy to a topic that is partitioned like {source}"
+        f"the same key would end up in two partitions: {advice}copy to a topic that is partitioned like {source}"
     )
 
 

@@ -372,6 +372,13 @@ def warn_of_unconverted_values(spec: ReplayJobSpec, source: Schema, target: Sche
     return [warn_of_misread_values(_name_topic(spec, target=False), _name_topic(spec, target=True), found)]
 
 
+def warn_of_other_framing(spec: ReplayJobSpec, source: Framing, target: Framing) -> ReplayWarning:
+    """The warning if only one of the two topics has schema ids, whatever their definitions are."""
+    reason = f"it has framing: {target} instead of {source}"
+    found = SchemaDifference(verdict=ChangeVerdict.BREAKING, field="", reason=reason)
+    return warn_of_misread_values(_name_topic(spec, target=False), _name_topic(spec, target=True), found)
+
+
 def _find_misreading(source: Schema, target: Schema, *, is_validated: bool) -> SchemaDifference | None:
     """The gravest difference for the target's consumers, unless the replay's validation would notice it."""
     if source.format != target.format:

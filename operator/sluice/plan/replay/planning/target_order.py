@@ -5,13 +5,16 @@ The ledger shows in which order replays copy the records of one source. The targ
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.earlier_replays import (
     CopiedRange,
     EarlierReplay,
+    count_common_offsets,
     index_ranges,
+    list_ranges,
     may_reorder,
     pair_ranges,
     target_ids,
@@ -27,15 +30,17 @@ class ReplayOrder:
 
     Attributes:
         compacted, filled: the ids of the targets that are compacted, and of those that have records.
-        earlier: the ledger keys of the replays that only copy earlier records of the same source.
+        rank: the time and the ledger key of the Copy's plan, or None if it has begun.
+        earlier: the ledger keys of the replays that only copy other keys, or earlier records of the same source.
         refusal: the reason that the Copy would put old values after those of another replay.
-        awaited: a replay that has yet to copy earlier records.
+        awaited: a replay that has yet to copy earlier records, or perhaps the same ones.
     """
 
     spec: ReplayJobSpec
     wanted: list[CopiedRange]
     compacted: frozenset[str]
     filled: frozenset[str]
+    rank: tuple[datetime, str] | None = None
     earlier: set[str] = field(default_factory=set, init=False)
     awaited: str | None = field(default=None, init=False)
     refusal: str | None = field(default=None, init=False)
@@ -43,8 +48,19 @@ class ReplayOrder:
     def __post_init__(self) -> None:
         self._wanted = index_ranges(self.wanted)
 
+    def needs_progress(self, key: str, plan: ReplayPlan, is_open: bool) -> bool:
+        """Whether to call `add` for a replay. If it copies no more, its plan alone shows that for all but a few."""
+        spans = list_ranges(plan)
+        if not is_open and self._precedes(spans, plan) and not self._has_gaps_before(spans):
+            self.earlier.add(key)
+            return False
+        return bool(target_ids(plan) & self.compacted) or any(pair_ranges(self._wanted, spans))
+
     def add(self, other: EarlierReplay, filters: FilterOverlap, is_own: bool) -> None:
         """Compare with another replay, which ``is_own`` if it is an earlier spec of the same ReplayJob."""
+        if filters is FilterOverlap.NONE:
+            self.earlier.add(other.key)
+            return
         left = () if is_own else other.left  # this replay takes over what an earlier spec has left
         done = [] if other.wrote_nothing else [span for span in other.done if span.targets & self.filled]
         has_compacted = bool(target_ids(other.plan) & self.compacted)
@@ -53,6 +69,16 @@ class ReplayOrder:
         # Unless filters provably overlap, they are taken to select different keys, as for one customer after another.
         if not is_own and (has_compacted or filters is FilterOverlap.CERTAIN):
             self._compare_order(other, done, left)
+        # Only the other replay's copies will show whether the filters overlap.
+        if filters is FilterOverlap.UNKNOWN and count_common_offsets(self._wanted, left) and self._is_after(other):
+            self.awaited = other.name
+
+    def _is_after(self, other: EarlierReplay) -> bool:
+        """Whether the other replay goes first. Ranges decide before ranks, so that no two wait for each other."""
+        if self.rank is None or other.begun:
+            return self.rank is not None
+        is_older = (other.plan.planned_at, other.key) < self.rank
+        return not self._is_later(other.left, other.plan) and (is_older or self._is_earlier(other.left))
 
     def _compare_in_compacted(self, other: EarlierReplay, done: list[CopiedRange], left: Sequence[CopiedRange]) -> None:
         if self._precedes([*done, *left], other.plan):
@@ -64,18 +90,21 @@ class ReplayOrder:
 
     def _compare_order(self, other: EarlierReplay, done: list[CopiedRange], left: Sequence[CopiedRange]) -> None:
         is_later = self._is_later([*done, *left], other.plan)
-        if (other.begun and is_later) or (self.spec.skip_present and self._has_gaps_before(done)):
+        if (other.begun and is_later) or self._has_gaps_before(done):
             self.refusal = _explain_replay(self.spec, other.name, "copies or has copied later records of the source")
         # If each of two plans has later records than the other in some partition, neither waits.
-        elif not is_later and any(_follows(span, theirs, None) for span, theirs in pair_ranges(self._wanted, left)):
+        elif not is_later and self._is_earlier(left):
             self.awaited = other.name
+
+    def _is_earlier(self, spans: Iterable[CopiedRange]) -> bool:
+        return any(_follows(span, theirs, None) for span, theirs in pair_ranges(self._wanted, spans))
 
     def _is_later(self, spans: Iterable[CopiedRange], plan: ReplayPlan) -> bool:
         return any(_follows(theirs, span, plan) for span, theirs in pair_ranges(self._wanted, spans))
 
     def _has_gaps_before(self, done: list[CopiedRange]) -> bool:
         """Whether the plan starts before ``done``, whose records it doesn't write again."""
-        by_partition = index_ranges(done)
+        by_partition = index_ranges(done if self.spec.skip_present else ())
         return any(may_reorder(span, by_partition) for span in self.wanted)
 
     def _precedes(self, spans: list[CopiedRange], plan: ReplayPlan) -> bool:
@@ -123,6 +152,7 @@ def explain_unreadable_target(spec: ReplayJobSpec, topic: str) -> str:
 def describe_awaited(other: str) -> str:
     """The reason that a Copy waits for another."""
     return (
-        f"ReplayJob {other} has yet to copy earlier records to the same target, so this replay waits until that one "
-        "finishes or is deleted. To start immediately, create this ReplayJob with spec.ordering: AcceptReordering"
+        f"ReplayJob {other} has yet to copy earlier records, or perhaps the same ones, to the same target, so this "
+        "replay waits until that one finishes or is deleted. To start immediately, create this ReplayJob with "
+        "spec.ordering: AcceptReordering"
     )

@@ -35,6 +35,18 @@ async def test_keys_do_not_keep_their_numbers_in_a_topic_with_more_partitions(wo
     assert await plan(world, uid="2", **BY_KEY) == "Planned"
 
 
+@pytest.mark.parametrize("new", [4, 12])
+async def test_the_advice_to_copy_by_key_includes_the_partitioner_that_this_needs(world, new):
+    add_topics(world, 6, new)
+    write_records(world, [(key, b"{}") for key in KEYS], topic="old", partitions=[5])
+
+    assert await plan(world, **PRESERVE) == "Refused"
+    assert "to ByKey and set spec.partitioner in the Topic object of new" in world.job.message()
+
+    put_topic(world, topicName="new", partitions=new, partitioner="Murmur2")
+    assert await plan(world, uid="2", **BY_KEY) == "Planned"
+
+
 async def test_records_without_keys_keep_their_numbers_in_any_topic(world):
     add_topics(world, 3, 12)
     write_records(world, [(None, b"{}")], topic="old")

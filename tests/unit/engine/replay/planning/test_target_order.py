@@ -8,6 +8,7 @@ import pytest
 from harness.simulated_engine.world import NOW
 from harness.simulation.kafka import NewRecord
 from sluice.engine.replay.identity import run_name_of
+from sluice.engine.replay.planning import range_samples
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
@@ -38,12 +39,12 @@ def add_table(world, **config):
         write_records(world, 10, hours_ago(hours), "table", [0])
 
 
-def apply_part(world, part, name=None, **spec):
+def apply_part(world, part, name=None, read_to_end=None, **spec):
     """Create the ReplayJob for a part of the table, and return its handle."""
     job = JobHandle(world)
     job.key = JOB._replace(name=name or part)
     start, end = ({"time": format_time(hours_ago(hours))} for hours in HOURS[part])
-    source = {"topic": "table", "range": {"from": start, "to": end}}
+    source = {"topic": "table", "range": {"from": start, "to": end} | ({"readToEnd": True} if read_to_end else {})}
     job.apply(uid=part, source=source, target={"topic": "copy"}, **spec)
     return job
 
@@ -121,6 +122,69 @@ async def test_a_compacted_target_with_a_record_of_another_producer_is_refused(w
 
     assert late.phase == "Refused"
     assert "topic copy is compacted" in late.message()
+
+
+@pytest.mark.parametrize("config", [{}, {"cleanup.policy": "compact"}])
+@pytest.mark.parametrize(("most", "phase"), [(100, "Planned"), (5, "Refused")])
+async def test_newer_records_of_other_keys_do_not_matter_if_all_keys_can_be_read(
+    world, monkeypatch, config, most, phase
+):
+    monkeypatch.setattr(range_samples, "_MOST_WHOLE", most)
+    add_table(world, **config)
+    write_records(world, [(b"other", b"{}")], hours_ago(1), "copy", [0])
+    early = apply_part(world, "early")
+
+    await early.reconcile()
+
+    assert early.phase == phase
+
+
+async def test_records_without_keys_do_not_follow_newer_ones_without_keys(world):
+    add_table(world)
+    write_records(world, [(None, b"{}")], hours_ago(7), "table", [0])
+    write_records(world, [(None, b"{}")], hours_ago(1), "copy", [0])
+    early = apply_part(world, "early")
+
+    await early.reconcile()
+
+    assert early.phase == "Refused"
+
+
+async def test_one_customer_after_another_is_copied_to_a_compacted_target(world):
+    add_table(world, **{"cleanup.policy": "compact"})
+    await copy_part(world, "early", "first", select={"key": {"exact": ["k"]}})
+    second = apply_part(world, "early", "second", select={"key": {"exact": ["other"]}})
+
+    await second.reconcile(2)
+
+    assert second.phase == "Running"
+
+
+@pytest.mark.parametrize(("offset", "phase"), [(10, "Running"), (9, "Refused")])
+async def test_a_range_by_offsets_may_follow_one_by_time_that_has_read_its_offsets(world, offset, phase):
+    add_table(world)
+    await copy_part(world, "early", read_to_end=True)
+    world.job.apply(source={"topic": "table", "range": {"from": {"offset": offset}}}, target={"topic": "copy"})
+
+    await world.job.reconcile(2)
+
+    assert world.job.phase == phase
+
+
+async def test_of_two_filters_that_may_overlap_the_second_waits_for_the_copies_of_the_first(world):
+    add_table(world)
+    first = apply_part(world, "early", "first", select={"key": {"exact": ["k"]}})
+    second = apply_part(world, "early", "second", select={"value": {"cel": "size(value) == 0"}})
+    await first.reconcile()
+    await second.reconcile()
+
+    waiting, _ = await asyncio.gather(second.expect_error(), first.reconcile())
+    await finish(world, first, "early")
+    await second.reconcile()
+
+    assert "ReplayJob ns/first has yet to copy" in waiting.message
+    assert second.phase == "Refused"
+    assert "[CopiedBefore]" in second.message()
 
 
 async def test_an_earlier_part_is_refused_after_another_replay_has_copied_a_later_one(world):

@@ -39,6 +39,8 @@ async def plan_copy(monkeypatch, source, target, spec):
     [
         (SOURCE, SWAPPED, {}, "NEW is 1 in the records, but 2 in the consumer's schema"),
         (SOURCE, SWAPPED, VALIDATED, "NEW is 1 in the records"),
+        (ORDER | FRAMED, ORDER, {}, "it has framing: None instead of Confluent"),
+        (ANY_JSON, ANY_JSON | FRAMED, {}, "it has framing: Confluent instead of None"),
         (SOURCE, ANY_JSON, {}, "it is Protobuf, not JSONSchema"),
         (ORDER, REORDERED, {}, "differ in their order, number or type"),
         (ORDER, REORDERED, VALIDATED, "differ in their order, number or type"),
@@ -59,6 +61,7 @@ async def test_a_copy_whose_values_would_be_misread_is_refused(monkeypatch, sour
         (SOURCE, SWAPPED, {"target": {"topic": "target", "schema": "Keep"}}),
         (SOURCE, SWAPPED, {"target": {"topic": "target", "schema": "Migrate"}}),
         (SOURCE, SOURCE, {}),
+        (ANY_JSON | FRAMED, ANY_JSON, {"target": {"topic": "target", "schema": "Migrate"}}),
         (SOURCE, make_protobuf("NEW = 1; PAID = 2;", "string note = 2;"), {}),
         (SOURCE, ANY_JSON, VALIDATED),
         (ORDER, make_avro("id", "amount", record="OrderV2"), {}),
