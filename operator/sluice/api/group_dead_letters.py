@@ -56,7 +56,9 @@ class DeadLettersReport(Model):
     """Numbers of a dead-letter topic at one moment."""
 
     request: str = Field(description="Value of the annotation that requested this report.")
-    records: int = Field(description="Number of waiting dead letters, counted in offsets.")
+    records: int = Field(
+        description="Number of waiting dead letters. Without `reasonCounts`, it is counted in offsets."
+    )
     seconds: int | None = Field(default=None, description="Age of the oldest waiting dead letter, in seconds.")
     may_be_older: bool | None = Field(
         default=None, description="True if `seconds` is a minimum, because Sluice hasn't read all waiting dead letters."

@@ -18,7 +18,6 @@ DISMISS_NEEDS: Final = (
     "provenance, validation, excludeReplayed, skipPresent, ordering, allowRepeatsIn, pace, parallelism, backoffLimit, "
     "activeDeadlineSeconds and template"
 )
-ACCEPT_NEEDS_RECORDS: Final = "accept works only in mode Copy, Redrive or Rewind: remove it"
 POSITIONS_NEED_DISMISS: Final = (
     "source.positions works only with mode Dismiss: remove it, and select the records with source.range or select"
 )

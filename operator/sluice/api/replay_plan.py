@@ -217,6 +217,13 @@ class ReplayPlan(Model):
             "dead letters that are no longer waiting or weren't chosen, or an archive's gaps after the end time."
         ),
     )
+    sharing_groups: dict[str, list[str]] | None = Field(
+        default=None,
+        description="If several consumer groups share the dead-letter topic: the topics of each group, by its id.",
+    )
+    owner_group: str | None = Field(
+        default=None, description="With `sharingGroups`: the group whose dead letters are sent or given up."
+    )
     partitions: list[PartitionRange] = Field(default_factory=list, description="The range of each partition.")
     sharing: Sharing | None = Field(
         default=None,

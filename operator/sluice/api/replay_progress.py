@@ -89,6 +89,10 @@ class ReplayProgress(Model):
             "exist."
         ),
     )
+    foreign: int = Field(
+        default=0,
+        description="Dead letters of other groups with the same dead-letter topic, for which they still wait.",
+    )
     copies: int = Field(
         default=0,
         description=(

@@ -25,3 +25,4 @@ class Risk(StrEnum):
     STATE_NOT_RESET = "StateNotReset"
     RECORDS_SKIPPED = "RecordsSkipped"
     """Refuses nothing: a Rewind skips records only on request, and accepting this code is one such request."""
+    SHARED_DEAD_LETTERS = "SharedDeadLetters"

@@ -146,7 +146,6 @@ class ReplayJobSpec(Model):
             "has(self.accept) == has(oldSelf.accept) && (!has(self.accept) || self.accept == oldSelf.accept)",
             "accept can't be changed after a replay was created: delete it, or create another ReplayJob",
         ),
-        cel("self.mode != 'Dismiss' || !has(self.accept)", needs.ACCEPT_NEEDS_RECORDS),
         cel(
             "!has(self.target) || !has(self.target.schema) || self.target.schema == 'Keep' || !has(self.skipPresent) "
             "|| !has(self.skipPresent.field)",
@@ -367,8 +366,6 @@ class ReplayJobSpec(Model):
         """Raise `ValueError` if two fields can't be used together."""
         if self.archive is not None and self.mode is not Mode.COPY:
             raise ValueError(needs.ARCHIVE_NEEDS_COPY)
-        if self.accept and self.mode is Mode.DISMISS:
-            raise ValueError(needs.ACCEPT_NEEDS_RECORDS)
         if self.source_ and self.source_.positions and self.mode is not Mode.DISMISS:
             raise ValueError(needs.POSITIONS_NEED_DISMISS)
         if self.redrive_ and self.source_ and self.source_.topic_ in self.redrive_.targets:

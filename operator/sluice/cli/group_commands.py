@@ -196,6 +196,7 @@ def dismiss(
             "repeated.",
         ),
     ] = None,
+    accept: Accept = None,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Don't ask for confirmation.")] = False,
     dry_run: DryRun = False,
     name: JobName = None,
@@ -211,7 +212,16 @@ def dismiss(
     from sluice.cli.group_dismiss import fill_in_dismissal, run_dismiss
     from sluice.cli.replay.create import ReplayFlags
 
-    flags = ReplayFlags(name=name or "", cluster="", source=None, target=None, start=None, end=None, dry_run=dry_run)
+    flags = ReplayFlags(
+        name=name or "",
+        cluster="",
+        source=None,
+        target=None,
+        start=None,
+        end=None,
+        dry_run=dry_run,
+        accept=tuple(accept or ()),
+    )
     request = fill_in_dismissal(group, flags, namespace, context)
     form = output.value if output else None
     raise typer.Exit(run_dismiss(request, only or (), through or (), form, context, yes=yes))

@@ -44,11 +44,12 @@ class DismissalRequest:
     def build_manifest(self, ends: Mapping[int, int]) -> dict[str, Any]:
         """The ReplayJob that gives up the ``positions``, or the dead letters before ``ends``, or else all that wait."""
         source = {"deadLettersOf": self.group, **self._build_choice(ends)}
+        accepted = {"accept": sorted({risk.value for risk in self.flags.accept})} if self.flags.accept else {}
         return {
             "apiVersion": API_VERSION,
             "kind": "ReplayJob",
             "metadata": {"name": self.flags.name, "namespace": self.namespace},
-            "spec": {"clusterRef": self.cluster_ref, "mode": Mode.DISMISS.value, "source": source},
+            "spec": {"clusterRef": self.cluster_ref, "mode": Mode.DISMISS.value, "source": source, **accepted},
         }
 
     def _build_choice(self, ends: Mapping[int, int]) -> dict[str, Any]:

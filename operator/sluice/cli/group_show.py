@@ -391,7 +391,7 @@ def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | No
     if report is not None:
         yield f"Dead letters:  {_describe_dead_letters(report, topic)}"
     else:
-        count = "an unknown number" if waiting is None else f"{format_count(waiting, 'record', 'are')} waiting"
+        count = "an unknown number" if waiting is None else _describe_waiting(waiting, is_exact=False)
         oldest = f"; the oldest is from {status.oldest}" if status is not None and status.oldest else ""
         yield f"Dead letters:  {count} in {topic}{oldest}"
     if status is None:
@@ -409,8 +409,13 @@ def _list_counted_reasons(report: DeadLettersReport) -> list[str]:
     return [f"{records:,}  {reason}" for records, reason in counts]
 
 
+def _describe_waiting(count: int, *, is_exact: bool) -> str:
+    """Unless the records were read, the count is in offsets, which include transaction markers."""
+    return f"{'' if is_exact or not count else 'up to '}{format_count(count, 'record', 'are')} waiting"
+
+
 def _describe_dead_letters(report: DeadLettersReport, topic: str) -> str:
-    text = f"{format_count(report.records, 'record', 'are')} waiting in {topic}"
+    text = f"{_describe_waiting(report.records, is_exact=bool(report.reason_counts))} in {topic}"
     if report.records:
         text += f" ({report.last_hour:,} of them arrived in the last hour)"
     if report.seconds:

@@ -91,6 +91,7 @@ def describe_final_counts(job: ReplayJob) -> str:
         left_out = (
             (count_unmatched(progress, included=selects_unevaluated(job.spec)), "not selected"),
             (progress.unevaluated, "not evaluated"),
+            (progress.foreign, "of other groups"),
             (progress.superseded, "superseded"),
             (progress.present, "already present"),
             (progress.invalid, "invalid"),

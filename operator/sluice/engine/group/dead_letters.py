@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -15,7 +16,6 @@ from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.retention_status import Finding
-from sluice.engine.group.dead_letter_reason_counts import count_reasons
 from sluice.engine.group.lag_reporting import metric_labels
 from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.group.waiting_dead_letters import (
@@ -27,6 +27,7 @@ from sluice.engine.group.waiting_dead_letters import (
 from sluice.engine.group.waiting_groups import WaitingOffsetsKeeper
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.conditions import format_time, make_condition
+from sluice.engine.runtime.dead_letter_headers import read_letter_headers
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.replays_and_groups import list_declared_groups
@@ -61,7 +62,9 @@ from sluice.plan.topic.retention_check_findings import update_finding
 REASONS_SECONDS: Final = 60.0
 """Shortest time after which new dead letters cause another reading of a topic's reasons."""
 _WITHIN: Final = ConditionType.DEAD_LETTERS_WITHIN_LIMIT
-_RETAIN: Final = "redrive dead letters sooner, or increase the topic's retention"
+_RETAIN: Final = (
+    "redrive dead letters sooner, or increase the topic's retention, which counts from their own timestamps"
+)
 _LAST_SECOND: Final = 253_402_300_799
 """The end of the year 9999; producers may write any timestamp."""
 
@@ -247,7 +250,9 @@ class DeadLettersStep(GroupStep):
     ) -> _DeadLetterCache:
         memory = self._memories.get(group.key)
         if memory is None or memory.topic_id != topic.id:
-            reader = RedriveProgressReader(self._context, RedriveSource(scan.cluster.key, topic.name, topic.id))
+            reader = RedriveProgressReader(
+                self._context, RedriveSource(scan.cluster.key, topic.name, topic.id), group_id(group)
+            )
             memory = _DeadLetterCache(topic_id=topic.id, progress=reader, reasons=before.reasons or [])
             self._memories[group.key] = memory
         return memory
@@ -470,6 +475,7 @@ async def _count_waiting(
         records=sum(records.values()),
         seconds=None if None in ages else max(filter(None, ages), default=0.0),
         last_hour=last_hour,
+        ends_an_hour_ago=ends_an_hour_ago,
         is_undated=any(batch and is_undated(batch.timestamp_ms) for batch in memory.batches.values()),
         may_be_older=not oldest_dead_letter.has_searched_all(memory.searches, waiting_ranges),
     )
@@ -514,15 +520,18 @@ async def _answer(
         return before.report
     seconds = None if waiting.seconds is None else int(waiting.seconds)
     format_ = group.spec.dead_letter_format
-    counts = await count_reasons(scan.admin, topic, format_, readable) if readable and format_ else None
-    return DeadLettersReport(
+    report = DeadLettersReport(
         request=request,
         records=waiting.records,
         seconds=seconds,
         may_be_older=waiting.may_be_older or None,
         last_hour=waiting.last_hour,
-        reason_counts=counts,
     )
+    if not readable or format_ is None:
+        return report
+    reasons, is_complete = await read_letter_headers(scan.admin, topic, readable, partial(failure_reason, format_))
+    # The numbers of a sample would be taken for those of all dead letters.
+    return dead_letters.count_exactly(report, reasons, waiting.ends_an_hour_ago) if is_complete else report
 
 
 def _oldest(memory: _DeadLetterCache) -> str | None:

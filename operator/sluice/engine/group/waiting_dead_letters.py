@@ -46,7 +46,8 @@ def recall_progress(status: DeadLettersStatus) -> RedriveProgress:
 class RedriveProgressReader:
     """Reads the progress for one group, and keeps it until the topic's replays or its first offsets change."""
 
-    def __init__(self, context: Context, topic: RedriveSource) -> None:
+    def __init__(self, context: Context, topic: RedriveSource, group: str) -> None:
+        self._group = group
         self._context = context
         self._topic = topic
         self._known: tuple[object, RedriveProgress] | None = None
@@ -61,7 +62,7 @@ class RedriveProgressReader:
         question = (scan.admin, version, origins, starts)  # each client counts its own versions
         if self._known is not None and self._known[0] == question:
             return self._known[1]
-        start = WaitingStart(origins, starts)
+        start = WaitingStart(origins, starts, self._group)
         is_final = True
         async with aclosing(read_redrives(self._context, scan.admin, self._topic)) as runs:
             async for run in runs:

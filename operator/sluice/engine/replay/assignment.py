@@ -10,6 +10,7 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.api.replay_redrive import OnUnroutable
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_selection import HeaderSelection, KeySelection, Provenance
 from sluice.api.replay_target import TargetPartitioning
 from sluice.api.replay_validation import Samples, Validation
@@ -19,6 +20,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.selection import replay_mark
+from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
 from sluice.plan.replay.planning.target import map_partitions, origin_prefix, position_topics
 from sluice.plan.replay.planning.tombstones import is_target_older
 from sluice.plan.replay.planning.topics import dead_letter_topic, watched_group
@@ -154,7 +156,12 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
         )
         for destination in plan.destinations or ()
     )
-    return RedriveRules(redrive.format.value, routes, redrive.max_replays, redrive.on_unroutable is OnUnroutable.SKIP)
+    skip = redrive.on_unroutable is OnUnroutable.SKIP
+    sharing = read_sharing_groups(plan)
+    takes_unclear = sharing is not None and Risk.SHARED_DEAD_LETTERS in (job.spec.accept or ())
+    return RedriveRules(
+        redrive.format.value, routes, redrive.max_replays, skip, sharing=sharing, takes_unclear=takes_unclear
+    )
 
 
 def _build_slice(topic: int, p: PartitionRange, shard: int) -> Slice:

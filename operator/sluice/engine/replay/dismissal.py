@@ -16,18 +16,21 @@ from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.dismissed_markers import find_following_markers
 from sluice.engine.replay.identity import ledger_key_of, read_ended_twin
 from sluice.engine.replay.planning.changed_spec import find_waiting_start, require_no_rival_among
+from sluice.engine.replay.planning.shared_dead_letters import add_sharing_groups
 from sluice.engine.replay.step import ReplayPass
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import read_fresh, require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.replays_and_groups import list_dead_letter_groups, list_dead_letter_origins
+from sluice.engine.runtime.replays_and_groups import list_dead_letter_origins
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay import dismissal, status_messages
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.gaps import explain_too_many_gaps, list_planned_offsets
+from sluice.plan.replay.planning.refusal import explain_refusal
+from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.state_machine import ReplayState
 from sluice.plan.replay.status_messages import ReplayReport, report_refused
 from sluice.plan.restore.replays_with_old_offsets import (
@@ -36,7 +39,7 @@ from sluice.plan.restore.replays_with_old_offsets import (
     has_offset_bound,
 )
 from sluice.plan.times import format_time
-from sluice.plan.warnings.stored_warnings import with_warnings
+from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
 
 _RETRY_SECONDS: Final = 5.0
 
@@ -84,8 +87,13 @@ async def plan(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     planned = await _make_plan(context, current.kafkas.target, job, topic, group)
     if isinstance(planned, str):
         return report_refused(planned)
+    format_ = group.spec.dead_letter_format
+    planned, foreign = await add_sharing_groups(context, current.kafkas.target, job, planned, topic, format_)
+    if why := explain_refusal(job.spec, [], read_warnings(planned)):
+        return status_messages.report_refused_plan(job, why, planned)
     if not job.spec.dry_run:
-        entry = replace(current.entry, plan=planned, group_topics=tuple(group.spec.topics))
+        counts = Counts(foreign=foreign)
+        entry = replace(current.entry, plan=planned, group_topics=tuple(group.spec.topics), counts=counts)
         if job.spec.source.positions is not None:
             markers = await find_following_markers(current.kafkas.target, topic, list_planned_offsets(planned))
             entry = entry.with_chosen_dismissal(planned, markers)
@@ -149,11 +157,8 @@ async def _make_plan(
     if why := explain_too_many_gaps(planned):
         return why
     require_no_rival_among(start, list_planned_offsets(planned))
-    cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
-    groups_of_topic = list_dead_letter_groups(context, cluster, topic.name)
-    sharing_warnings = dismissal.list_sharing_warnings(topic.name, group, groups_of_topic)
     position_warnings = dismissal.list_position_warnings(job.spec, planned)
-    return with_warnings(planned, [*sharing_warnings, *position_warnings, *start.warn_of_takers(ends)])
+    return with_warnings(planned, [*position_warnings, *start.warn_of_takers(ends)])
 
 
 async def approve(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:

@@ -2,13 +2,13 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.api.base import Condition
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.dead_letters import REASON_HEADER, find_root_cause
-from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
+from sluice.api.group_dead_letters import DeadLetters, DeadLettersReport, DeadLettersStatus, ReasonCount
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.records.offset_at_time import is_dated
@@ -121,6 +121,19 @@ class WaitingLetters:
     last_hour: int
     is_undated: bool = False
     may_be_older: bool = False
+    ends_an_hour_ago: Offsets = field(default_factory=dict, kw_only=True)
+
+
+def count_exactly(
+    report: DeadLettersReport, reasons: Mapping[tuple[int, int], str], ends: Offsets
+) -> DeadLettersReport:
+    """The report in records, from all their ``reasons`` by partition and offset, and the ``ends`` of an hour ago."""
+    counts = Counter(reasons.values())
+    frequent = [ReasonCount(reason=reason, records=counts[reason]) for reason in rank_reasons(reasons.values(), ())]
+    last_hour = sum(offset >= ends.get(number, 0) for number, offset in reasons)
+    return report.model_copy(
+        update={"records": len(reasons), "last_hour": last_hour, "reason_counts": frequent or None}
+    )
 
 
 def exceeded_limits(limits: DeadLetters, waiting: WaitingLetters) -> dict[str, int]:
@@ -152,14 +165,14 @@ def carry_rate_excess(limits: DeadLetters, waiting: WaitingLetters, before: Mapp
 
 def exceeded_message(topic: str, exceeded: Mapping[str, int]) -> str:
     """The message of a group whose dead letters exceed limits. It stays the same while the numbers change."""
-    findings = [f"{_describe_excess(field, limit)} (spec.deadLetters.{field})" for field, limit in exceeded.items()]
+    findings = [f"{_describe_excess(name, limit)} (spec.deadLetters.{name})" for name, limit in exceeded.items()]
     return f"in topic {topic}, {', and '.join(findings)}: {_REMEDY}"
 
 
-def _describe_excess(field: str, limit: int) -> str:
-    if field == "maxRecords":
+def _describe_excess(name: str, limit: int) -> str:
+    if name == "maxRecords":
         return f"more than {format_count(limit, 'dead letter', 'are')} waiting"
-    if field == "maxSeconds":
+    if name == "maxSeconds":
         return f"a dead letter is older than {format_count(limit, 'second')}"
     return f"more than {format_count(limit, 'dead letter')} arrived in an hour"
 
@@ -174,8 +187,8 @@ def describe_sharing(topic: str, other_groups: Sequence[str]) -> str:
     if not other_groups:
         return ""
     return (
-        f". Warning: {topic} is also the dead-letter topic of {name_items('group', other_groups)}, whose dead letters "
-        "are counted, sent and given up together with this group's. To separate them, give each group its own topic"
+        f". {topic} is also the dead-letter topic of {name_items('group', other_groups)}, whose dead letters are "
+        "counted here until a Redrive or a dismissal of this group has passed them"
     )
 
 

@@ -3,11 +3,11 @@
 Its whole effect is its completed entry in the ledger. Its plan is that of a Redrive without any destinations.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 
-from sluice.api.objects import ConsumerGroup, ReplayJob
+from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
@@ -16,7 +16,6 @@ from sluice.api.replay_range import From, Range, To
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.manifests.names import content_hash
 from sluice.plan.group.lag import PartitionEnds
-from sluice.plan.group.start_positions import group_id
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_ranges import OffsetRanges, RangesByPartition, format_by_partition
 from sluice.plan.replay.chosen_positions import collect_offsets, format_positions
@@ -24,7 +23,7 @@ from sluice.plan.replay.planning.gaps import list_planned_offsets, with_gaps
 from sluice.plan.replay.planning.range import explain_refused_range, partition_numbers, resolve_range
 from sluice.plan.replay.planning.redrive import explain_internal_source
 from sluice.plan.replay.status_messages import ReplayReport, report_end
-from sluice.plan.text import format_count, join_some, name_items
+from sluice.plan.text import format_count, join_some
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
@@ -128,21 +127,6 @@ def warn_of_positions_not_waiting(positions: Sequence[str]) -> str:
     return (
         f"no dead letter is waiting at {join_some(positions)}, so nothing is given up there. A dead letter no longer "
         "waits after it was sent, given up or deleted"
-    )
-
-
-def list_sharing_warnings(topic: str, group: ConsumerGroup, users: Iterable[ConsumerGroup]) -> list[ReplayWarning]:
-    """A warning if the ``users`` of a dead-letter topic include other groups than the dismissal's own."""
-    others = sorted({group_id(user) for user in users} - {group_id(group)})
-    return [warn_of_shared_dead_letters(topic, others)] if others else []
-
-
-@warning_sentence(WarningCode.SHARED_DEAD_LETTERS)
-def warn_of_shared_dead_letters(topic: str, groups: Sequence[str]) -> str:
-    """A dismissal doesn't read the records, so it can't tell whose they are."""
-    return (
-        f"{topic} is also the dead-letter topic of {name_items('group', groups)}. All dead letters in this plan are "
-        "given up, whichever group they belong to"
     )
 
 

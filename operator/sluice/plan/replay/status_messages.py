@@ -415,6 +415,8 @@ def _describe_excluded(plan: ReplayPlan, measured: ReplayProgress, included: boo
     """Clauses on the records that the replay wasn't meant to copy."""
     if count := count_unmatched(measured, included=included):
         yield f"{format_count(count, 'record')} didn't match the filters"
+    if count := measured.foreign:
+        yield f"{format_count(count, 'dead letter')} of other groups {_was_not(count)} sent"
     if count := measured.superseded:
         yield f"{format_count(count, 'record', 'were')} superseded by newer records with the same key in the target"
     if (count := measured.present) and plan.destinations:

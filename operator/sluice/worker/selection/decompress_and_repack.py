@@ -117,7 +117,7 @@ class BatchOpener:
                 sifted = self.deduplicator.sift_with_tombstones(columns, selected, in_range)
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
-        # These are dead letters whose original record is gone. They are passed on, so that routing counts them.
+        # These dead letters have no original record, or are another group's. Routing counts them.
         if nowhere is not None:
             sifted = replace(sifted, wanted=sifted.wanted | nowhere)
         opened = _Opened(batches, fetched, columns, in_range, selected, sifted, problems)
@@ -267,7 +267,7 @@ class BatchOpener:
 
         A share group's dead letters only point to their original records, and are first replaced by them. ``nowhere``
         marks those whose original is gone, if they match the rules for Kafka's error headers, because nothing else is
-        known about them. It is None for other replays.
+        known about them. It also marks the dead letters of other groups, and is None for other replays.
         """
         among = in_range = self._in_range(columns, position)
         nowhere = None
@@ -278,6 +278,10 @@ class BatchOpener:
                 among = in_range & ~nowhere
                 error_header_rules = tuple(rule for rule in self.rules.headers if rule.name.startswith(ERROR_HEADERS))
                 nowhere = compile_matcher(RecordRules(headers=error_header_rules)).select(columns, nowhere)
+            # Another group's dead letter must not fail the expression, or take the place of one with the same key.
+            if self.routing is not None and (foreign := self.routing.find_foreign(columns, in_range)) is not None:
+                among = among & ~foreign
+                nowhere = foreign if nowhere is None else nowhere | foreign
             selected = compile_matcher(self.rules).select(columns, among)
             if self.rules.expression is not None:
                 evaluator = compile_expressions(self.rules.expression, self.rules.read_by)
@@ -406,6 +410,7 @@ def _count_routed(ways: RoutedRecords, passed: Sequence[Ints], following: int) -
     step.exhausted = ways.exhausted
     step.unroutable = ways.unroutable
     step.unresolvable = ways.unresolvable
+    step.foreign = ways.foreign
     step.samples = ways.samples
     return step
 

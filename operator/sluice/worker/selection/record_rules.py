@@ -1,10 +1,11 @@
 """The rules in a worker's plan that apply to single records. Without any rules, whole batches are copied."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, fields, is_dataclass, replace
+from dataclasses import KW_ONLY, dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import DeadLetterFormat, OnError, OnInvalid
+from sluice.plan.records.dead_letter_owners import SharingGroups
 from sluice.schema.schema import ByTarget, Schema, Schemas, VersionMapping
 
 _LATER: Final = frozenset(
@@ -246,6 +247,10 @@ class RedriveRules:
     ways: tuple[RedriveRoute, ...]
     max_replays: int
     skip: bool
+    _: KW_ONLY
+    sharing: SharingGroups | None = None
+    takes_unclear: bool = False
+    """Whether to send the dead letters that may be those of another of the ``sharing`` groups."""
 
     @classmethod
     def read(cls, value: Mapping[str, Any] | None) -> RedriveRules | None:
@@ -253,4 +258,5 @@ class RedriveRules:
         if value is None:
             return None
         ways = tuple(RedriveRoute(**way) for way in value["ways"])
-        return cls(**{**value, "format": DeadLetterFormat(value["format"]).value, "ways": ways})
+        sharing = SharingGroups(*value["sharing"]) if value.get("sharing") else None
+        return cls(**{**value, "format": DeadLetterFormat(value["format"]).value, "ways": ways, "sharing": sharing})

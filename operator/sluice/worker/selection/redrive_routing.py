@@ -10,10 +10,11 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from sluice.api.choices import DeadLetterFormat, Partitioner
-from sluice.kafka.records.codec import Ints
+from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
 from sluice.kafka.records.key_hashes import find_partitions
+from sluice.plan.records.dead_letter_owners import LetterOwner
 from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
@@ -39,6 +40,7 @@ class UnroutedReason(IntEnum):
     UNRESOLVABLE = -3
     INVALID = -4
     REPEATED = -5
+    FOREIGN = -6
 
 
 _UNRESOLVABLE: Final = (MissingOriginal.GONE, MissingOriginal.YOUNGER, MissingOriginal.RESTORED)
@@ -56,6 +58,7 @@ class _Letter(NamedTuple):
     has_key: bool
     is_without_content: bool
     """Kafka Streams no longer had the key and value. Sending the dead letter would write an empty record."""
+    owner: LetterOwner
 
 
 class _Target(NamedTuple):
@@ -107,6 +110,14 @@ class RedriveRouting:
         """The largest batch that a target partition takes, in bytes."""
         return self._limits[destination]
 
+    def find_foreign(self, columns: RecordColumns, among: Mask) -> Mask | None:
+        """Mask of the dead letters of other groups; None unless the topic is shared."""
+        if self._rules.sharing is None:
+            return None
+        foreign = np.zeros(len(columns), np.bool_)
+        foreign[among] = [one.owner is LetterOwner.OTHER for one in self._letters(columns, np.flatnonzero(among))]
+        return foreign
+
     def route(self, columns: RecordColumns, chosen: Ints) -> RoutedRecords:
         """Target partitions of the ``chosen`` records.
 
@@ -132,7 +143,7 @@ class RedriveRouting:
         if self.originals is not None:
             codecs = _leave_out_repeated(self.originals, columns, chosen, destinations)
         goes = destinations >= 0
-        is_unsent = ~goes & (destinations != UnroutedReason.REPEATED)
+        is_unsent = ~goes & ~np.isin(destinations, (UnroutedReason.REPEATED, UnroutedReason.FOREIGN))
         if self._moves_invalid:
             is_unsent[wrong_numbers] = False
         counts = {reason: int(np.count_nonzero(destinations == reason)) for reason in UnroutedReason}
@@ -143,6 +154,7 @@ class RedriveRouting:
             exhausted=counts[UnroutedReason.EXHAUSTED],
             unroutable=counts[UnroutedReason.UNROUTABLE],
             unresolvable=counts[UnroutedReason.UNRESOLVABLE],
+            foreign=counts[UnroutedReason.FOREIGN],
             repeated=counts[UnroutedReason.REPEATED],
             copies=sum(letters[index].lack is MissingOriginal.ONLY_COPY for index in np.flatnonzero(goes).tolist()),
             codecs=codecs,
@@ -176,7 +188,7 @@ class RedriveRouting:
 
     def _letters(self, columns: RecordColumns, chosen: Ints) -> list[_Letter]:
         """Read what routing needs from each ``chosen`` dead letter, such as its origin and its replay count."""
-        data = columns.data
+        data, sharing = columns.data, self._rules.sharing
         lacks = self.originals.lacks if self.originals else {}
         empty = (columns.key_sizes < 0) & (columns.value_sizes < 0)
         keyed = columns.key_sizes >= 0
@@ -185,18 +197,23 @@ class RedriveRouting:
         letters = []
         for at, end, count, offset, is_empty, has_key in rows:
             headers = read_headers(data, at, end, count)
-            origin, time_ms, _ = read_letter_failure(self._format, data, headers)
+            origin, time_ms, named = read_letter_failure(self._format, data, headers)
+            owner = sharing.find_owner(origin and origin.topic, named) if sharing else LetterOwner.OWN
+            if owner is LetterOwner.UNCLEAR and self._rules.takes_unclear:
+                owner = LetterOwner.OWN
             # Without a key and a value, it only points to its original, which is impossible without an offset.
             if is_empty and self.originals is not None and origin is not None and origin.offset is None:
                 origin = None
             is_without_content = is_empty and self._format is DeadLetterFormat.STREAMS
             replays = count_replays(data, headers)
-            letters.append(_Letter(origin, replays, time_ms, lacks.get(offset), has_key, is_without_content))
+            letters.append(_Letter(origin, replays, time_ms, lacks.get(offset), has_key, is_without_content, owner))
         return letters
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition. `_by_key` then corrects it where the key decides."""
         origin = letter.origin
+        if letter.owner is not LetterOwner.OWN:
+            return UnroutedReason.FOREIGN if letter.owner is LetterOwner.OTHER else UnroutedReason.UNROUTABLE
         if letter.replays >= self._rules.max_replays:
             return UnroutedReason.EXHAUSTED
         if origin is None or origin.topic not in self._ways or letter.is_without_content:
@@ -241,6 +258,10 @@ class RedriveRouting:
         if origin is None:
             return self._explain_unknown_origin(letter, columns, at)
         topic = origin.topic[:_LONGEST_NAME]
+        if letter.owner is LetterOwner.UNCLEAR:
+            return (
+                "it may belong to another group that reads its origin, and spec.accept doesn't list SharedDeadLetters"
+            )
         if letter.is_without_content:
             return f"Kafka Streams wrote it without the key and value of its record from {quote_record_text(topic)}"
         if origin.topic not in self._ways:

@@ -53,6 +53,7 @@ class OutputBatch:
     unroutable: int = 0
     unresolvable: int = 0
     expired: int = 0
+    foreign: int = 0
     copies: int = 0
     problems: tuple[ProblemCount, ...] = ()
     destination: int = 0
@@ -87,6 +88,7 @@ class OutputBatch:
             unroutable=self.unroutable,
             unresolvable=self.unresolvable,
             expired=self.expired,
+            foreign=self.foreign,
             copies=self.copies,
             samples=self.samples,
             problems=self.problems,
@@ -103,6 +105,7 @@ class OutputBatch:
         self.unroutable += step.unroutable
         self.unresolvable += step.unresolvable
         self.expired += step.expired
+        self.foreign += step.foreign
         self.copies += step.copies
         if step.samples:
             self.samples = limit_samples(self.samples + step.samples)

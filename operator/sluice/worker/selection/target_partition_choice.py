@@ -9,7 +9,7 @@ from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.schema.format_interface import Violation
 
 if TYPE_CHECKING:
-    from sluice.kafka.records.codec import Ints
+    from sluice.kafka.records.codec import Ints, Mask
     from sluice.kafka.records.columns import RecordColumns
     from sluice.worker.selection.share_group_originals import OriginalRestorer
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class RoutedRecords:
     """Result of routing: indexes of the records to write, their target partitions, and counts of the rest.
 
-    ``exhausted``, ``unroutable``, ``unresolvable`` and ``copies`` are as in `Counts`. ``repeated``: dead letters whose
+    ``exhausted`` to ``foreign``, and ``copies``, are as in `Counts`. ``repeated``: dead letters whose
     record a later one stands for. ``wrong``: those of the records that would have been routed whose values aren't what
     they should be where they go, and why. ``codecs``: of each written record; -1 for that of the source's batch.
     """
@@ -29,6 +29,7 @@ class RoutedRecords:
     exhausted: int = 0
     unroutable: int = 0
     unresolvable: int = 0
+    foreign: int = 0
     repeated: int = 0
     copies: int = 0
     codecs: Ints | None = None
@@ -55,6 +56,9 @@ class Routing(Protocol):
     def route(self, columns: RecordColumns, chosen: Ints) -> RoutedRecords:
         """Target partitions of the ``chosen`` records."""
 
+    def find_foreign(self, columns: RecordColumns, among: Mask) -> Mask | None:
+        """Mask of the dead letters of other groups; None if there can't be any."""
+
 
 @dataclass(frozen=True, slots=True)
 class KeyRouting:
@@ -71,6 +75,9 @@ class KeyRouting:
 
     def limit(self, destination: int) -> int | None:
         """Always None: the plan's batch size limit applies to every partition of the target topic."""
+
+    def find_foreign(self, columns: RecordColumns, among: Mask) -> Mask | None:
+        """Always None, since a Copy reads no dead letters."""
 
     def route(self, columns: RecordColumns, chosen: Ints) -> RoutedRecords:
         """Target partitions of the ``chosen`` records; every record gets one."""

@@ -54,7 +54,7 @@ const reasons = (texts) => texts.length > 0 && h(".padded.stack.tight",
 
 function waitingPill(waiting) {
   if (waiting == null) return pill("plain", "number unknown");
-  return waiting === 0 ? pill("good", "none waiting") : pill("warn", `${count(waiting)} waiting`);
+  return waiting === 0 ? pill("good", "none waiting") : pill("warn", `up to ${count(waiting)} waiting`);
 }
 
 function options(form, steps) {

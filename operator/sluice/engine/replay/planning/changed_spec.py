@@ -22,6 +22,7 @@ from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of, positions_of
 from sluice.engine.replay.planning.repeats import warn_of_other_copies
+from sluice.engine.replay.planning.shared_dead_letters import add_sharing_groups, find_groups_of
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.earlier_replays import (
     EarlierRun,
@@ -56,7 +57,7 @@ from sluice.plan.replay.planning.earlier_replays import (
     ranges_from,
     target_ids,
 )
-from sluice.plan.replay.planning.frozen_plan import PlanResult, plan_replay, topic_plans
+from sluice.plan.replay.planning.frozen_plan import PlanResult, plan_replay, topic_plans, with_plan_hash
 from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import starts_at_waiting
@@ -282,7 +283,7 @@ async def find_waiting_start(
 ) -> WaitingStart:
     """Read how far all other Redrives and dismissals of a ReplayJob's dead-letter topic have come."""
     topic = RedriveSource(cluster_key(job.spec.cluster_ref, job.namespace), job.spec.source.topic, topic_id)
-    start = WaitingStart(origins, firsts)
+    start = WaitingStart(origins, firsts, find_groups_of(context, job).own)
     async with aclosing(read_redrives(context, admin, topic, ledger_key_of(job))) as runs:
         async for run in runs:
             start.add(run.earlier)
@@ -332,6 +333,8 @@ async def plan_redrive(
         return result, observed
     plan = await asyncio.to_thread(keep_waiting, spec, requested, start)
     require_no_rival_among(start, {n: offsets for n, offsets in list_planned_offsets(plan).items() if n in reached})
+    plan, _ = await add_sharing_groups(context, admin, job, plan, observed.source, spec.redrive.format)
+    plan = with_plan_hash(spec, plan) if plan.sharing_groups else plan
     if not plan.offsets:
         plan = add_warnings(plan, start.warn_of_takers({n: one.stable for n, one in observed.partitions.items()}))
     return (replace(result, plan=plan) if result.plan else replace(result, refused_plan=plan)), observed

@@ -10,23 +10,22 @@ from sluice.engine.runtime.replays_and_groups import list_declared_groups
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import SHARE, TopicPartition
-from sluice.plan.replay.planning.other_groups import find_other_groups, find_sharing_groups, warn_of_unknown_groups
+from sluice.plan.replay.planning.other_groups import find_other_groups, warn_of_unknown_groups
 from sluice.plan.warnings.warning_codes import ReplayWarning
 
 
 async def check_other_groups(
     context: Context, admin: KafkaAdmin, cluster: Cluster, spec: ReplayJobSpec
 ) -> list[ReplayWarning]:
-    """The warnings of a Redrive whose records reach other groups too, or may be the dead letters of other groups."""
+    """The warnings of a Redrive whose records reach other groups too."""
     if spec.mode is not Mode.REDRIVE:
         return []
     declared = list_declared_groups(context, cluster)
-    sharing = find_sharing_groups(spec, declared)
     try:
         topics_by_group = await _read_topics_by_group(admin, spec.targets)
     except KafkaError as error:  # another group's coordinator must not delay the Redrive
-        return [*sharing, warn_of_unknown_groups(error.message)]
-    return [*sharing, *find_other_groups(spec, topics_by_group, declared)]
+        return [warn_of_unknown_groups(error.message)]
+    return find_other_groups(spec, topics_by_group, declared)
 
 
 async def _read_topics_by_group(admin: KafkaAdmin, targets: Collection[str]) -> Mapping[str, Collection[str]]:

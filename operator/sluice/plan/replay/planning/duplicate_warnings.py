@@ -93,6 +93,7 @@ class RepeatFinder:
         self._gaps = read_gaps(plan)
         self._named: list[tuple[bool, str, str, ReplayWarning]] = []
         """Each warning after the values by which it is sorted: whether it refuses, and its replay's time and key."""
+        self._owner = plan.owner_group
         self._count = 0
         self._unreadable: list[str] = []
 
@@ -106,7 +107,11 @@ class RepeatFinder:
         """Compare the plan with another replay; ``other_spec`` is known while its ReplayJob exists."""
         # After a restore, `WaitingAgain` is the more exact warning.
         waits_again = self._spec.mode is Mode.REDRIVE and other.restored and other.plan.destinations is not None
-        if facts.filters is FilterOverlap.NONE or waits_again:
+        owners = {self._owner, other.plan.owner_group}
+        is_of_other_group = (
+            len(owners) > 1 and all(owners) and not find_warnings(other.plan, WarningCode.SHARED_DEAD_LETTERS)
+        )
+        if facts.filters is FilterOverlap.NONE or waits_again or is_of_other_group:
             return
         if (shared := self._find_shared_offsets(other, other_spec, facts.emptied)) is not None:
             warning = self._warn(other, shared, facts)

@@ -413,6 +413,8 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
         "partitioners",
         "gaps",
         "tombstone_targets",
+        "sharing_groups",
+        "owner_group",
     }
     left_out = {"hash", "planned_at", "warnings", "warning_codes", "partitions", "sharing", "expression_rules"}
     left_out |= {name for name in newer_fields if not getattr(plan, name)}

@@ -1,4 +1,4 @@
-"""The other consumer groups that a Redrive affects: they get its records too, or share its dead-letter topic."""
+"""The other consumer groups that a Redrive affects, because they get its records too."""
 
 from collections.abc import Collection, Mapping, Sequence
 
@@ -29,23 +29,6 @@ def find_other_groups(
         if len(readers) > expected:
             warnings.append(warn_of_other_groups(topic, sorted(readers)))
     return warnings
-
-
-def find_sharing_groups(spec: ReplayJobSpec, declared: Sequence[ConsumerGroup]) -> list[ReplayWarning]:
-    """A warning if a Redrive's source is the dead-letter topic of several groups."""
-    topic = spec.source.topic
-    owners = {group_id(group) for group in declared if _has_dead_letters_in(group, topic)}
-    return [warn_of_sharing_groups(topic, sorted(owners))] if len(owners) > 1 else []
-
-
-@warning_sentence(WarningCode.SHARED_DEAD_LETTERS)
-def warn_of_sharing_groups(topic: str, groups: Sequence[str]) -> str:
-    """Sluice keeps track of dead letters by their topic, not by their group."""
-    return (
-        f"{topic} is the dead-letter topic of {name_items('group', groups)}. This Redrive doesn't check which group a "
-        "dead letter belongs to, so a record that failed in two groups is sent twice. To avoid that, give each group "
-        "its own dead-letter topic"
-    )
 
 
 def _has_dead_letters_in(group: ConsumerGroup, topic: str) -> bool:

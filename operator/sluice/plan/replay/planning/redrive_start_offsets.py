@@ -15,6 +15,7 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import NO_ID, EarlierReplay
 from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps
+from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.warnings.stored_warnings import find_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
@@ -45,8 +46,9 @@ def reads_dead_letters(plan: ReplayPlan, topic: RedriveSource) -> bool:
 class WaitingStart:
     """Finds the waiting dead letters of each partition, from how far Redrives and dismissals have come."""
 
-    def __init__(self, origins: Collection[str], firsts: Mapping[int, int]) -> None:
-        """``origins``: the topics whose dead letters are wanted. ``firsts``: the first offsets that can be waiting."""
+    def __init__(self, origins: Collection[str], firsts: Mapping[int, int], group: str = "") -> None:
+        """The dead letters of a ``group`` from the ``origins`` are wanted. None waits before the offsets ``firsts``."""
+        self._group = group
         self._origins = set(origins)
         self._firsts = firsts
         # Offsets in which no dead letter waits any more.
@@ -70,11 +72,14 @@ class WaitingStart:
         if other.restored:
             self._add_restored(other)
         # A replay that started at Waiting shows that no dead letter waited before its start.
-        if other.from_waiting and self._shares_origin(other):
+        if other.from_waiting and self._has_same_letters(other):
             self._passed.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
             self._passed.update(self._list_spans(read_gaps(other.plan)))
         # Such a Redrive's offsets count only where going back to them could send a dead letter twice.
         if other.hides_unroutable and not (other.counts.records and self._shares_origin(other)):
+            return
+        # The offsets include those of other groups' dead letters, and nothing tells which they are.
+        if other.counts.foreign and not self._has_same_letters(other):
             return
         handled = list(self._list_spans(_find_handled(other)))
         self._passed.update(handled)
@@ -85,12 +90,11 @@ class WaitingStart:
 
     def _add_restored(self, other: EarlierReplay) -> None:
         """Account for a replay from before a restore, which has kept only the first waiting offsets."""
-        shares_origin = self._shares_origin(other)
         if other.carried is not None:
-            reached = other.carried.own if shares_origin else other.carried.common
+            reached = other.carried.own if self._has_same_letters(other) else other.carried.common
             self._passed.update(_Span(number, 0, offset) for number, offset in reached.items())
         is_dismissal = not other.plan.destinations
-        if shares_origin or is_dismissal:
+        if self._shares_origin(other) or is_dismissal:
             self._restored[other.at, other.name] = list_planned_offsets(other.plan)
 
     def find_reached(self) -> dict[int, int]:
@@ -155,6 +159,15 @@ class WaitingStart:
             for part in other.plan.partitions:
                 unread[part.partition] = unread[part.partition].within(other.copied[part.place], part.end)
         return self._list_spans(unread)
+
+    def _has_same_letters(self, other: EarlierReplay) -> bool:
+        """Whether the other replay was about the wanted dead letters, so that it has passed none of them as foreign."""
+        sharing = read_sharing_groups(other.plan)
+        if sharing is not None and not sharing.own:
+            return bool(self._origins) and self._origins <= other.origins
+        if sharing is not None and sharing.own == self._group:
+            return True
+        return self._shares_origin(other) and not (sharing and sharing.list_rivals(self._origins))
 
     def _shares_origin(self, other: EarlierReplay) -> bool:
         return not self._origins.isdisjoint(other.origins)

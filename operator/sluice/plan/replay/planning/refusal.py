@@ -27,6 +27,7 @@ _RISKS_OF_MODE: Final = {
     Mode.COPY: frozenset(Risk),
     Mode.REWIND: frozenset([Risk.OFFSET_LOOKS_LIKE_TIME, Risk.STATE_NOT_RESET]),
     Mode.REDRIVE: frozenset(Risk),
+    Mode.DISMISS: frozenset([Risk.SHARED_DEAD_LETTERS]),
 }
 _SOLUTIONS_FOR_REDRIVES: Final[Mapping[str, str]] = {
     **_SOLUTIONS_OF_REPEATS,

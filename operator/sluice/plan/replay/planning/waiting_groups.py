@@ -44,6 +44,7 @@ def plan_waiting_groups(
         # Origins that always occur together have the same offsets, so one of them stands for the others.
         examples = {frozenset(some for some in all_origins if origin in some): origin for origin in origins}
         each_reached = [_find_reached([origin], replays, firsts) for origin in examples.values()]
+        each_reached.append(_find_reached(origins, replays, firsts))  # another group may read some of them
         reached = {number: min(offsets[number] for offsets in each_reached) for number in firsts}
         if reached != common:
             groups[name_waiting_group(topic_id, origins)] = reached

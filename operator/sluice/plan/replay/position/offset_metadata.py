@@ -25,6 +25,7 @@ _LEFT_OUT: Final = {
     "unroutable": "u",
     "unresolvable": "l",
     "expired": "e",
+    "foreign": "o",
 }
 """Counters of records that are left out, with their letters in metadata."""
 NUMBERS: Final = ("records", "bytes", *_LEFT_OUT, "checksum", "copies")
@@ -135,6 +136,7 @@ class Counts:
         exhausted, unroutable, unresolvable: dead letters that were replayed too often, have no allowed origin, or
             point to a deleted record.
         expired: offsets, with or without records, that retention deleted before they were copied.
+        foreign: dead letters of other groups. They are handled only for the Redrive's own group.
         checksum: the sum of the written batches' CRC-32C, which doesn't depend on their order or their worker.
     """
 
@@ -148,6 +150,7 @@ class Counts:
     unroutable: int = 0
     unresolvable: int = 0
     expired: int = 0
+    foreign: int = 0
     checksum: int = 0
     samples: tuple[InvalidSample, ...] = ()
     copies: int = 0

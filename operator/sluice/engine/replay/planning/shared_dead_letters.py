@@ -1,0 +1,61 @@
+"""Reads whose dead letters a Redrive or a dismissal is about, if several groups share their topic."""
+
+from collections import Counter
+from contextlib import suppress
+
+from sluice.api.choices import DeadLetterFormat
+from sluice.api.objects import ReplayJob
+from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import Mode
+from sluice.engine.runtime.dead_letter_headers import read_letter_headers
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.replays_and_groups import list_dead_letter_groups
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.dead_letters import Headers
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups
+from sluice.plan.replay.planning import shared_dead_letters
+from sluice.plan.replay.planning.gaps import list_planned_offsets
+from sluice.plan.warnings.stored_warnings import add_warnings
+from sluice.worker.selection.dead_letter_origin import find_failure
+
+
+def find_groups_of(context: Context, job: ReplayJob) -> SharingGroups:
+    """The groups of a job's dead-letter topic."""
+    cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
+    return shared_dead_letters.find_sharing_groups(
+        job, list_dead_letter_groups(context, cluster, job.spec.source.topic)
+    )
+
+
+async def add_sharing_groups(
+    context: Context,
+    admin: KafkaAdmin,
+    job: ReplayJob,
+    plan: ReplayPlan,
+    topic: TopicDescription,
+    format_: DeadLetterFormat | None,
+) -> tuple[ReplayPlan, int]:
+    """Add the groups and their risk to a plan. Also return how many of its offsets may be those of other groups."""
+    sharing = find_groups_of(context, job)
+    if len(sharing.topics.keys() - {""}) <= 1:
+        return plan, 0
+
+    def find_owner(headers: Headers) -> LetterOwner:
+        origin, _, named = find_failure(format_, headers) if format_ else (None, None, None)
+        return sharing.find_owner(origin and origin.topic, named)
+
+    owners = Counter[LetterOwner]()
+    is_complete = False
+    if format_ is not None:
+        with suppress(KafkaRefusedError):  # the workers check every dead letter, and a dismissal stays its group's
+            found, is_complete = await read_letter_headers(admin, topic, list_planned_offsets(plan), find_owner)
+            owners.update(found.values())
+    plan = shared_dead_letters.with_sharing_groups(plan, sharing)
+    if owners[LetterOwner.UNCLEAR] and job.spec.source.positions is None:
+        is_dismissal = job.spec.mode is Mode.DISMISS
+        plan = add_warnings(
+            plan, [shared_dead_letters.warn_of_unclear_owners(topic.name, sharing, is_dismissal=is_dismissal)]
+        )
+    return plan, owners[LetterOwner.OTHER] if is_complete else plan.offsets
