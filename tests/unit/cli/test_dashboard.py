@@ -589,34 +589,32 @@ async def test_a_rewind_to_an_age_starts_at_the_time_that_its_manifest_shows(ask
     shown = json.loads((await ask("/api/rewind/manifest", form))[1])
     assert (await ask("/api/rewind/start", REWIND | {"topic": "orders"} | shown))[0] == 200
     rewind = {"group": "billing", "to": {"time": "2026-01-01T02:00:00Z"}, "topics": [{"topic": "orders"}]}
-    rewind |= {"onlyBack": True, "waitForInactiveSeconds": 600}
+    rewind |= {"waitForInactiveSeconds": 600}
     assert [body["spec"]["rewind"] for body in objects.created] == [rewind]
-    for changed in ({"onlyBack": False}, {"group": "other"}, {"topic": ""}):
+    for changed in ({"onlyBack": True}, {"group": "other"}, {"topic": ""}):
         assert "press Plan again" in (await ask("/api/rewind/start", form | shown | changed))[1]
     assert len(objects.created) == 1
 
 
 @pytest.mark.parametrize(
-    ("backward", "only_back", "direction"),
-    [(0, False, {"onlyForward"}), (5, False, set()), (0, True, {"onlyBack"})],
+    ("phase", "only_back", "risks"), [("Refused", False, ["RecordsSkipped"]), ("Planned", True, None)]
 )
-async def test_a_rewind_whose_plan_moves_nothing_back_starts_with_only_forward(
-    ask, objects, backward, only_back, direction
+async def test_a_rewind_that_its_implied_direction_holds_back_offers_to_accept_the_skip(
+    ask, objects, phase, only_back, risks
 ):
-    moves = {"moved": 1, "backward": backward, "forward": 0 if only_back else 1}
-    objects.status = {"phase": "Planned", "rewind": {"hash": "h", "plannedAt": "2026-01-01T00:00:00Z", **moves}}
-    form = REWIND | {"to": "38", "onlyBack": only_back}
-    form |= json.loads((await ask("/api/rewind/manifest", form))[1])
-    _, plan, _ = await ask("/api/rewind/plan", form)
-    assert ("forward only" in plan) == ("onlyForward" in direction)
-    assert (await ask("/api/rewind/start", form | json.loads(plan).get("amended", {})))[0] == 200
-    assert objects.created[-1]["spec"]["rewind"].keys() & {"onlyBack", "onlyForward"} == direction
+    plan = {"moved": 0, "backward": 0, "forward": 0, "warnings": ["it stays"], "warningCodes": ["NotReached"]}
+    objects.status = {"phase": phase, "rewind": {"hash": "h", "plannedAt": "2026-01-01T00:00:00Z", **plan}}
+
+    status, text, _ = await ask("/api/rewind/plan", REWIND | {"to": "38", "onlyBack": only_back})
+
+    assert status == 200, text
+    assert json.loads(text).get("risks") == risks
+    assert ("refusal" in json.loads(text)) is (phase == "Refused")
 
 
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({"to": "1767225600"}, "write offset:1767225600, or 2026-01-01T00:00:00Z"),
         ({"to": "yesterday"}, "To yesterday isn't valid"),
         ({"to": " "}, "set To to specify where"),
         ({"name": "Back"}, "such as back"),

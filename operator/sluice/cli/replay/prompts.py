@@ -70,11 +70,10 @@ def _has_plan_or_obstacle(job: ReplayJob) -> bool:
 async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -> ReplayJob | None:
     """Run the manifest ``body`` as a dry run for `may_create` to judge. Returns None if no dry run is needed.
 
-    A Rewind that may skip records always needs one, because its result can prevent its creation. Other Rewinds get one
-    only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
+    A Rewind needs one for its warnings, unless the caller prints them (``has_warned``), and if it may skip records.
     """
     spec = body["spec"]
-    shows_warnings = spec.get("mode") == Mode.REWIND and is_interactive() and not has_warned
+    shows_warnings = spec.get("mode") == Mode.REWIND and not has_warned
     return await plan_dry_run(kube, body) if may_skip_records(spec) or shows_warnings else None
 
 

@@ -223,7 +223,7 @@ REWIND = {"rewind": {"group": "billing", "to": {"at": "Earliest"}}, "positions":
             [
                 "Moves to: Earliest",
                 "Topics: all topics in which the group has a committed offset",
-                "Direction: back or forward, so records may be skipped",
+                "Direction: back only",
                 "Size: 15 offsets back and 0 offsets forward, in 1 partition",
             ],
         ),

@@ -1,4 +1,4 @@
-"""Questions before a replay is created: a number that may be a time, skipped records, dead letters sent twice."""
+"""Questions before a replay is created: skipped records, dead letters sent twice."""
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
@@ -13,7 +13,6 @@ from typer.testing import CliRunner, Result
 
 from sluice.api.base import DRY_RUN_OF
 from sluice.api.replay import ReplayJobSpec
-from sluice.api.replay_rewind import Rewind
 from sluice.api.replay_target import Target
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
@@ -22,6 +21,7 @@ from sluice.kube.errors import ForbiddenError
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.planning.target import explain_compacted, explain_refused_target
+from sluice.plan.replay.rewind.direction import apply_direction
 from sluice.plan.replay.rewind.new_group_offsets import PartitionBounds, RewindInput, plan_rewind
 from sluice.plan.replay.rewind.plan_status import rewind_status
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
@@ -102,7 +102,7 @@ class Operator:
             topics["returns"] = replace(topics["sales"], name="returns", id="other")
             bounds[other], committed[other] = bounds[place], self.end
         observed = RewindInput(group=group, members=(), positions=committed, topics=topics, bounds=bounds)
-        plan_ = plan_rewind(Rewind.model_validate(spec["rewind"]), "look", observed, NOW).plan
+        plan_ = plan_rewind(apply_direction(ReplayJobSpec.model_validate(spec)), "look", observed, NOW).plan
         assert plan_ is not None
         further = [ReplayWarning(WarningCode.UNCLASSIFIED, text) for text in self.warnings]
         plan_ = replace(plan_, warnings=(*plan_.warnings, *further))
@@ -134,69 +134,25 @@ def typed(monkeypatch: pytest.MonkeyPatch, command: str, answer: str) -> Result:
     return CliRunner().invoke(app, command.split(), input=f"{answer}\n")
 
 
-def test_a_rewinds_number_is_an_offset_where_a_partition_has_it(operator: Operator) -> None:
-    operator.end = 30_000_000
-    assert run(f"{REWIND} 20240201 --yes").exit_code == 0
-    (spec,) = operator.created
-    assert spec["rewind"]["to"] == {"offset": 20240201}
-
-
-@pytest.mark.parametrize("number", ["20240201", "1706745600", "1706745600000"])
-def test_a_rewinds_number_that_is_no_offset_may_be_a_time_and_a_script_has_to_say_which(
-    operator: Operator, number: str
-) -> None:
-    result = run(f"{REWIND} {number}")
-    assert result.exit_code == 2
-    assert (
-        f"use --to 2024-02-01T00:00:00Z if you mean the time, or --to offset:{number} if you mean the offset"
-        in result.output
-    )
-    assert operator.objects == {}, "nothing is created, and the dry run is gone"
-
-
-@pytest.mark.parametrize(
-    ("answer", "expected"), [("y", {"time": "2024-02-01T00:00:00Z"}), ("n", {"offset": 1706745600000})]
-)
-def test_who_types_is_asked_which_is_meant(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch, answer: str, expected: dict[str, Any]
-) -> None:
-    assert typed(monkeypatch, f"{REWIND} 1706745600000 --yes", answer).exit_code == 0
-    assert operator.created[0]["rewind"]["to"] == expected
-
-
-def test_a_number_that_is_no_time_is_an_offset_without_a_look(operator: Operator) -> None:
-    operator.present = False
-    assert run(f"{REWIND} 4711 --only-back").exit_code == 0
-    assert operator.created[0]["rewind"]["to"] == {"offset": 4711}
-
-
-def test_without_an_operator_a_number_that_may_be_a_time_is_asked_about(operator: Operator) -> None:
-    operator.present = False
-    assert run(f"{REWIND} 20240201").exit_code == 2
-
-
 def test_a_rewinds_manifest_is_printed_without_a_cluster() -> None:
-    assert run(f"{REWIND} 20240201 -o yaml").exit_code == 2
     result = run(f"{REWIND} offset:20240201 -o yaml")
     assert yaml.safe_load(result.stdout)["spec"]["rewind"]["to"] == {"offset": 20240201}
 
 
 def test_a_rewind_that_skips_records_needs_a_yes(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = run(f"{REWIND} 9h")
+    result = run(f"{REWIND} 9h --only-forward")
     assert result.exit_code == 1
     assert "the group skips up to 300 records that it hasn't read: 300 in sales" in result.output
-    assert "To accept that, add --yes, and use --only-forward" in result.output
+    assert "To confirm that, add --yes" in result.output
     assert "--only-back" not in result.output, "with that flag, this Rewind would move nothing"
     assert operator.objects == {}
-    assert typed(monkeypatch, f"{REWIND} 9h", "n").exit_code == 1
+    assert typed(monkeypatch, f"{REWIND} 9h --only-forward", "n").exit_code == 1
     assert operator.objects == {}
-    assert typed(monkeypatch, f"{REWIND} 9h", "y").exit_code == 0
+    assert typed(monkeypatch, f"{REWIND} 9h --only-forward", "y").exit_code == 0
     assert len(operator.created) == 1
 
 
-@pytest.mark.parametrize(
-    "more", ["--to 9h --yes", "--to 9h --only-back", "--to Earliest", "--to -50", "--to 9h --dry-run"]
-)
+@pytest.mark.parametrize("more", ["--to Latest --yes", "--to 9h", "--to Earliest", "--to -50", "--to 9h --dry-run"])
 def test_a_rewind_that_skips_nothing_or_may_do_so_is_created_at_once(operator: Operator, more: str) -> None:
     operator.present = False
     assert run(f"{REWIND[: -len(' --to')]} {more}").exit_code == 0
@@ -216,7 +172,7 @@ def test_a_rewind_back_to_an_offset_is_created_after_a_look(operator: Operator) 
 
 def test_what_a_rewind_skips_is_asked_about_also_if_nobody_knows(operator: Operator) -> None:
     operator.present = False
-    result = run(f"{REWIND} 100")
+    result = run(f"{REWIND} Latest")
     assert result.exit_code == 1
     assert (
         "Sluice can't determine whether the group would skip records: the operator hasn't processed it yet"
@@ -296,22 +252,18 @@ def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
     operator: Operator, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operator.has_read_returns = True
-    said = typed(monkeypatch, f"{REWIND} 1h", "n").stderr
+    said = typed(monkeypatch, f"{REWIND} 1h --accept RecordsSkipped", "n").stderr
     assert "; with spec.rewind.onlyBack (--only-back), a Rewind moves no offset forward" in said
     assert operator.created == []
 
 
-@pytest.mark.parametrize(
-    ("flags", "is_set"),
-    [("401", True), ("401 --yes", True), ("400", True), ("399", False), ("401 --only-back", False), ("-0", False)],
-)
-def test_a_rewind_whose_plan_moves_nothing_back_is_created_with_only_forward(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch, flags: str, is_set: bool
+@pytest.mark.parametrize("to", ["399", "400", "401", "9h", "Latest"])
+def test_the_command_adds_no_direction_wherever_the_group_is(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch, to: str
 ) -> None:
-    said = typed(monkeypatch, f"{REWIND} {flags}", "y").stderr
+    typed(monkeypatch, f"{REWIND} {to}", "y")
     (spec,) = operator.created
-    assert spec["rewind"].get("onlyForward", False) is is_set
-    assert ("forward only" in said) == (flags == "401")
+    assert spec["rewind"].keys() == {"group", "to"}
 
 
 def test_a_copy_can_choose_partitions_by_key() -> None:
@@ -322,8 +274,8 @@ def test_a_copy_can_choose_partitions_by_key() -> None:
 @pytest.mark.parametrize(
     ("command", "in_scripts"),
     [
-        (f"{REWIND} Earliest", False),
-        (f"{REWIND} 9h --only-back", False),
+        (f"{REWIND} Earliest", True),
+        (f"{REWIND} 9h --only-back", True),
         (f"{REWIND} 100", True),
         (f"{REWIND} 9h", True),
         (REDRIVE, True),

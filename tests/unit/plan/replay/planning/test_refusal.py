@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from pydantic import ValidationError
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_risks import Risk
@@ -82,8 +81,8 @@ def test_accepting_a_risk_keeps_the_ledger_key_and_needs_new_approvals():
     assert hash_confirmations(accepting) != hash_confirmations(plain)
 
 
-def test_a_rewind_has_no_risks_to_accept():
-    rewind = {"clusterRef": {"name": "demo"}, "mode": "Rewind", "rewind": {"group": "g", "to": {"at": "Earliest"}}}
+def test_accepting_a_risk_does_not_make_another_rewind():
+    rewind = {"clusterRef": {"name": "demo"}, "mode": "Rewind", "rewind": {"group": "g", "to": {"offset": 5}}}
+    plain, accepting = (ReplayJobSpec.model_validate(rewind | more) for more in ({}, {"accept": ["RecordsSkipped"]}))
 
-    with pytest.raises(ValidationError, match="accept works only in mode Copy or Redrive"):
-        ReplayJobSpec.model_validate({**rewind, "accept": ACCEPTED})
+    assert ledger_key("shop", "back", accepting) == ledger_key("shop", "back", plain)
