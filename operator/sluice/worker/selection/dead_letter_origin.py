@@ -63,6 +63,14 @@ def find_failure(format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes
     return LetterFailure(origin, time_ms, _text(group) or None)
 
 
+def find_failure_in_any_format(
+    first: DeadLetterFormat | None, headers: Sequence[tuple[bytes, bytes | None]]
+) -> LetterFailure:
+    """As `find_failure`, for a topic whose groups may use other formats than the ``first``."""
+    failures = (find_failure(format_, headers) for format_ in (first, *DeadLetterFormat) if format_)
+    return next((failure for failure in failures if failure.origin), LetterFailure())
+
+
 def read_letter_failure(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> LetterFailure:
     """As `find_failure`, from the places of a record's headers in ``data``. It copies no stack traces."""
     wanted = _WANTED[format_]

@@ -12,7 +12,7 @@ import numpy as np
 from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
-from sluice.kafka.records.headers import read_headers
+from sluice.kafka.records.headers import Header, read_headers
 from sluice.kafka.records.key_hashes import find_partitions
 from sluice.plan.records.dead_letter_owners import LetterOwner
 from sluice.plan.records.key_partitioning import KeyPlacement
@@ -21,7 +21,13 @@ from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSam
 from sluice.plan.streams_applications import has_internal_name
 from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
-from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_letter_failure
+from sluice.worker.selection.dead_letter_origin import (
+    LetterFailure,
+    RecordOrigin,
+    find_failure_in_any_format,
+    format_of,
+    read_letter_failure,
+)
 from sluice.worker.selection.header_changes import count_replays
 from sluice.worker.selection.record_rules import RedriveRules, ValueRule
 from sluice.worker.selection.schema_validation import Wrong, compile_validators
@@ -188,7 +194,7 @@ class RedriveRouting:
 
     def _letters(self, columns: RecordColumns, chosen: Ints) -> list[_Letter]:
         """Read what routing needs from each ``chosen`` dead letter, such as its origin and its replay count."""
-        data, sharing = columns.data, self._rules.sharing
+        data = columns.data
         lacks = self.originals.lacks if self.originals else {}
         empty = (columns.key_sizes < 0) & (columns.value_sizes < 0)
         keyed = columns.key_sizes >= 0
@@ -197,10 +203,8 @@ class RedriveRouting:
         letters = []
         for at, end, count, offset, is_empty, has_key in rows:
             headers = read_headers(data, at, end, count)
-            origin, time_ms, named = read_letter_failure(self._format, data, headers)
-            owner = sharing.find_owner(origin and origin.topic, named) if sharing else LetterOwner.OWN
-            if owner is LetterOwner.UNCLEAR and self._rules.takes_unclear:
-                owner = LetterOwner.OWN
+            origin, time_ms, _ = failure = read_letter_failure(self._format, data, headers)
+            owner = self._find_owner(data, headers, failure)
             # Without a key and a value, it only points to its original, which is impossible without an offset.
             if is_empty and self.originals is not None and origin is not None and origin.offset is None:
                 origin = None
@@ -208,6 +212,14 @@ class RedriveRouting:
             replays = count_replays(data, headers)
             letters.append(_Letter(origin, replays, time_ms, lacks.get(offset), has_key, is_without_content, owner))
         return letters
+
+    def _find_owner(self, data: bytes, headers: Sequence[Header], failure: LetterFailure) -> LetterOwner:
+        if self._rules.sharing is None:
+            return LetterOwner.OWN
+        if failure.origin is None:
+            failure = find_failure_in_any_format(None, [(h.name, data[h.begin : h.end]) for h in headers if not h.null])
+        owner = self._rules.sharing.find_owner(failure.origin.topic if failure.origin else None, failure.group)
+        return LetterOwner.OWN if owner is LetterOwner.UNCLEAR and self._rules.takes_unclear else owner
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition. `_by_key` then corrects it where the key decides."""

@@ -18,7 +18,7 @@ from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups
 from sluice.plan.replay.planning import shared_dead_letters
 from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.warnings.stored_warnings import add_warnings
-from sluice.worker.selection.dead_letter_origin import find_failure
+from sluice.worker.selection.dead_letter_origin import find_failure_in_any_format
 
 
 def find_groups_of(context: Context, job: ReplayJob) -> SharingGroups:
@@ -43,15 +43,16 @@ async def add_sharing_groups(
         return plan, 0
 
     def find_owner(headers: Headers) -> LetterOwner:
-        origin, _, named = find_failure(format_, headers) if format_ else (None, None, None)
-        return sharing.find_owner(origin and origin.topic, named)
+        origin, _, named = find_failure_in_any_format(format_, headers)
+        if origin is None:  # it may be anybody's, unless a person has chosen it
+            return LetterOwner.OWN if job.spec.source.positions else LetterOwner.OTHER
+        return sharing.find_owner(origin.topic, named)
 
     owners = Counter[LetterOwner]()
     is_complete = False
-    if format_ is not None:
-        with suppress(KafkaRefusedError):  # the workers check every dead letter, and a dismissal stays its group's
-            found, is_complete = await read_letter_headers(admin, topic, list_planned_offsets(plan), find_owner)
-            owners.update(found.values())
+    with suppress(KafkaRefusedError):  # the workers check every dead letter, and a dismissal stays its group's
+        found, is_complete = await read_letter_headers(admin, topic, list_planned_offsets(plan), find_owner)
+        owners.update(found.values())
     plan = shared_dead_letters.with_sharing_groups(plan, sharing)
     if owners[LetterOwner.UNCLEAR] and job.spec.source.positions is None:
         is_dismissal = job.spec.mode is Mode.DISMISS
