@@ -13,5 +13,4 @@ spec:
     group: departure-board
     to:
       time: "2013-02-14T12:00:00-05:00"
-    onlyBack: true
     waitForInactiveSeconds: 600
