@@ -153,7 +153,7 @@ class Metrics:
         )
         self.dead_letters = gauge(
             "sluice_consumer_group_dead_letters",
-            "Offsets in the group's dead-letter topic that no finished Redrive has handled. "
+            "Offsets in the group's dead-letter topic that no finished Redrive has sent. "
             "Dismissed dead letters don't count.",
             [*_OF_GROUP, "topic"],
         )

@@ -18,7 +18,7 @@ _DAY = 86_400
 _MORNINGS = 9
 """Kafka keeps committed offsets for seven days."""
 _LEDGER = "sluice-replay-ledger"
-_NEWER_THAN_0_4 = ("stoppedAt", "fromWaiting")
+_NEWER_THAN_0_4 = ("stoppedAt", "fromWaiting", "filter")
 """Fields of ledger entries that release 0.4.0 didn't write."""
 
 
@@ -126,14 +126,23 @@ class DailyRedrives(Subject):
         if ending == "completed":
             run_replay(simulation, name, team.build_redrive(), dies_after)
         elif ending == "skipped a stray":
-            team.abandoned.update(team.fail(1, team.other_topic))
-            run_replay(simulation, name, team.build_redrive(onUnroutable="Skip"), dies_after)
+            self._skip_stray(team, name, dies_after)
         elif ending == "failed":
             run_replay(simulation, name, slow | {"activeDeadlineSeconds": 8}, ends_as="Failed")
         elif ending == "given up":
             self._give_up(team, dies_after)
         else:
             self._interrupt(team, simulation.workers.create(name, slow), ending)
+
+    def _skip_stray(self, team, name, dies_after):
+        """A dead letter of another topic is skipped, and waits until it is given up."""
+        (stray,) = team.fail(1, team.other_topic)
+        run_replay(self.simulation, name, team.build_redrive(onUnroutable="Skip"), dies_after)
+        if "1 record is waiting" not in (shown := team.run("show").stdout):
+            self.simulation.violate("a dead letter that wasn't sent goes on waiting", shown)
+        partition, offset = team.failed[stray]
+        team.run("dismiss", "--only", f"{partition}:{offset}", "--yes")
+        team.abandoned.add(stray)
 
     def _interrupt(self, team, attempt, ending):
         simulation = self.simulation

@@ -132,6 +132,7 @@ class RedriveRoutes(Subject):
             if target != origin and target.declared in _KNOWN:
                 self._check_keys_fit(target)
         if by_group and not unroutable:
+            self._give_up_exhausted(name, len(failed) - len(expected))
             self._check_none_waits(name, target)
         if by_group:
             simulation.delete(Key("ConsumerGroup", "shop", name))
@@ -206,6 +207,13 @@ class RedriveRoutes(Subject):
             "status"
         ) != "True":
             self.simulation.violate("the keys that Sluice has placed fit the declared partitioner", condition)
+
+    def _give_up_exhausted(self, group, count):
+        if not count:
+            return
+        result = self.simulation.command("group", "dismiss", group, "--yes", "-n", "shop", ctrl_c=60)
+        if result.exit_code or f"up to {count} dead letter" not in result.stdout:
+            self.simulation.violate("a dead letter that wasn't sent goes on waiting", f"not {count}: {result.output}")
 
     def _check_none_waits(self, group, target):
         result = self.simulation.command(

@@ -47,7 +47,7 @@ class Pointers(Survivor):
         self._failures.append(Failure(record.value, record.offset, kafka.topics[JOBS].id))
 
     def check_move(self, move):
-        """Another record fails. Then all dead letters are sent to a topic of their own."""
+        """Another record fails. Then all dead letters, also those that were sent, go to a topic of their own."""
         if not self._failures:
             return
         simulation = self.simulation
@@ -56,6 +56,7 @@ class Pointers(Survivor):
         status, sent = self._replay(
             lambda target: {
                 "mode": "Redrive",
+                "accept": ["CopiedBefore"],
                 "source": source,
                 "redrive": {"format": "ShareGroup", "topics": [{"origin": JOBS, "target": target}]},
                 "provenance": "Headers",

@@ -8,7 +8,6 @@ from collections import Counter
 from harness.simulation.kafka import NewRecord
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER_REF
-from harness.simulation.subjects.plan_warnings import list_warned
 from harness.simulation.subjects.replays.workers import ENDED
 
 FORMATS = {"spring": "Spring", "pointers": "ShareGroup", "copies": "ShareGroup"}
@@ -147,16 +146,10 @@ class Redrives(Subject):
             headers = tuple(header for header in one.headers if not header[0].startswith("sluice-replay-"))
             if (one.key, headers, one.timestamp) != (original.key, _HEADERS, original.timestamp):
                 violate("a record comes back with its key, headers and timestamp", f"{original} became {one}")
-        is_waiting = bool(attempt.spec["source"]["range"])
         for (its_kind, value), original in self._originals.items():
             is_selected = its_kind == kind and ("select" not in attempt.spec or original.key == b"a")
-            is_due = (
-                is_selected and self._failed_at[kind, value] < attempt.applied and not (is_waiting and value in before)
-            )
+            is_due = is_selected and self._failed_at[kind, value] < attempt.applied and value not in before
             if (is_due and not sent[value]) or sent[value] > is_selected:
                 violate("a Redrive sends each record that it selects once", f"{original}: {attempt.words}")
-        beside = [one for one in self._attempts[kind][-2:] if self.simulation.get(one.key) or one is attempt]
-        if before & set(sent) and not any("twice" in one.words for one in beside):
-            violate("no dead letter is sent again without a word", attempt.words)
-        if is_waiting and before & set(sent) and not list_warned(attempt.status, "UnknownCopies"):
-            violate("Redrives of waiting dead letters send none twice", attempt.words)
+        if before & set(sent):
+            violate("Redrives send no dead letter twice, whatever their range", attempt.words)

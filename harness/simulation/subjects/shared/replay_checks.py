@@ -166,7 +166,7 @@ class ReplayChecks(Subject):
         if record.offset >= planned.stop and (record.appended >= replay.applied or is_behind_transaction):
             return False
         if "redrive" in replay.spec:
-            is_waiting = record.offset in planned or replay.spec["source"]["range"]["from"]["at"] != "Waiting"
+            is_waiting = "accept" in replay.spec or not replay.leaves_out(partition, record.offset)
             if written not in simulation.clients.originals or not is_waiting:
                 return False
         if "archive" in replay.spec["source"]:

@@ -63,6 +63,12 @@ class Replay:
         parts = [one for one in self.plan.get("partitions", ()) if one["partition"] == partition]
         return range(parts[0]["start"], parts[0]["end"]) if parts else range(0)
 
+    def leaves_out(self, partition, offset):
+        """Whether the offset is outside the plan's range, or in one of its gaps."""
+        texts = self.plan.get("gaps", {}).get(str(partition), "").split(",")
+        gaps = [[*map(int, text.split("-"))] for text in texts if text]
+        return offset not in self.find_planned_range(partition) or any(gap[0] <= offset <= gap[-1] for gap in gaps)
+
 
 def _has_room(replays, **_):
     return len(replays.all) < _MOST_REPLAYS
@@ -98,6 +104,8 @@ class SharedReplays(Subject):
             "provenance": "Headers",
             "ordering": "AcceptReordering",
         }
+        if repeats and not waiting:
+            spec["accept"] = ["CopiedBefore"]
         self._create("redrive", spec, state, repeats)
 
     @action(3, when=_has_room, group=GROUPS, to=(*GOALS, "a day ago"), name=(None, None, *SOURCES), repeats=_MOSTLY)

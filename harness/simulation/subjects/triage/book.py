@@ -16,11 +16,9 @@ class Standing(Enum):
 
     WAITS = auto()
     SETTLED = auto()
-    """It was sent, given up, or skipped for this group."""
+    """It was sent or given up."""
     FORGOTTEN = auto()
-    """It was settled, but a recovery may have lost that. A plan that sends it again has to warn of that."""
-    UNRECORDED = auto()
-    """It was sent by a Redrive that had no room to record that. A plan that sends it again has to warn of that."""
+    """It was settled, but a recovery may have lost that. A Redrive that sends it again has to accept that."""
     UNKNOWN = auto()
     """Either is right, for example because nobody can tell how far an interrupted request got."""
 
@@ -83,40 +81,11 @@ class Book:
     def list_possibly_waiting(self, group):
         return [letter for letter in self.letters if letter.may_wait_for(group)]
 
-    def note_redrive(self, group, chosen, sent, now, *, is_complete, unrecorded):
-        """A group's Redrive has ended. It was asked for the ``chosen`` dead letters, and skips those of other origins.
-
-        Skipped dead letters still wait for groups with other origins, and for all groups if nothing was sent.
-        ``unrecorded`` has the partitions for which the Redrive had no room to record what it has handled.
-        """
-        skipped = [letter for letter in chosen if letter.origin != group.origin]
-        self._note_unrecorded(group, [letter for letter in chosen if letter.partition in unrecorded], sent)
-        chosen = [letter for letter in chosen if letter.partition not in unrecorded]
-        for other in self.groups:
-            if other.origin == group.origin:
-                self._note_own_redrive(other, chosen, sent, now, is_complete=is_complete)
-                continue
-            for letter in set(sent).intersection(chosen):
-                if skipped:  # the other group may have to pass these again to reach its own
-                    letter.doubt(other)
-                else:
-                    letter.settle(other, now)
-
-    def _note_own_redrive(self, group, chosen, sent, now, *, is_complete):
-        for letter in chosen:
-            is_skipped = letter.origin != group.origin
-            if letter in sent or (is_complete and (sent or not is_skipped)):
+    def note_sent(self, sent, now):
+        """Only these dead letters of a Redrive stop waiting, and they do so for all groups."""
+        for letter in sent:
+            for group in self.groups:
                 letter.settle(group, now)
-            elif is_skipped and sent:
-                letter.doubt(group)
-
-    def _note_unrecorded(self, group, chosen, sent):
-        for letter in chosen:
-            for other in self.groups:
-                if letter in sent and letter.may_wait_for(other):
-                    letter.standings[other] = Standing.UNRECORDED
-                elif letter.origin != group.origin == other.origin:
-                    letter.doubt(other)
 
     def note_dismissal(self, group, chosen, now, *, is_certain):
         """A dismissal gives up those ``chosen`` dead letters that wait for its group, and does so for all groups."""

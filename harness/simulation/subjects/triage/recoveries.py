@@ -23,19 +23,19 @@ _POINT_SECONDS = 12
 
 def _may_recover(recoveries, way, **_):
     has_point = way != _EARLIER or recoveries._earlier_time is not None
-    return has_point and recoveries._count < _MOST_RECOVERIES
+    return has_point and recoveries.count < _MOST_RECOVERIES
 
 
 class BacklogRecoveries(Subject):
     name = "recoveries"
-    _count = 0
+    count = 0
     _earlier_time = None
 
     def prepare(self):
         self._sites = self.simulation.sites
         self._backlog = self.simulation.backlog
 
-    @action(1, when=lambda recoveries: recoveries._sites.standby is None and not recoveries._count)
+    @action(1, when=lambda recoveries: recoveries._sites.standby is None and not recoveries.count)
     def add_standby(self):
         self._add_standby()
 
@@ -64,7 +64,7 @@ class BacklogRecoveries(Subject):
         point_time = math.inf if way == "switchover" else read_time(sites.standby.restore["pointTime"])
         shown.append("; ".join(sites.standby.restore.get("warnings", ())))
         sites.turn_around()
-        self._count += 1
+        self.count += 1
         self._earlier_time = None
         offsets = {record.value: record.offset for _, record in list_records(sites.primary.kafka, LETTERS)}
         self._backlog.book.note_recovery(way, offsets, self._backlog.count_copies(), point_time)

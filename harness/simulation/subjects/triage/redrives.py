@@ -2,11 +2,9 @@
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.plan_warnings import list_warned
-from harness.simulation.subjects.replays.workers import ENDED
 from harness.simulation.subjects.triage import troubles
 from harness.simulation.subjects.triage.backlog import CAUSES, KEYS, list_group_names
 from harness.simulation.subjects.triage.book import Standing
-from harness.simulation.subjects.triage.sites import PARTITIONS
 
 _CAUSE_HEADER = "kafka_dlt-exception-fqcn"
 _SELECTIONS = {
@@ -30,8 +28,7 @@ _RANGES = (
     "from an offset",
     "everything",
 )
-_REPEAT_WARNINGS = ("CopiedBefore", "CopiedBeforeRestore", "UnknownCopies")
-_ONLY_WAITING = "a Redrive of the waiting dead letters sends none that was sent or given up"
+_ONLY_WAITING = "a Redrive sends no dead letter that was sent or given up, unless it accepts that"
 _UNANNOUNCED = "no dead letter is sent again without a word"
 _ALL_WAITING = "a Redrive sends each waiting dead letter that it selects, once"
 
@@ -65,7 +62,7 @@ class BacklogRedrives(Subject):
         trouble=troubles.REDRIVE_TROUBLES,
     )
     def send_some(self, group, select="all", span="waiting", trouble=None):
-        """Apply a Redrive as a manifest. Unless its ``span`` starts at Waiting, it also sends what doesn't wait."""
+        """Apply a Redrive as a manifest. With an odd seed, it accepts repeats unless its ``span`` starts at Waiting."""
         group = self._sites.groups[group]
         selection, is_selected = _SELECTIONS[select]
         bounds, letters = self._choose_range(span)
@@ -84,13 +81,25 @@ class BacklogRedrives(Subject):
             spec["pace"] = {"recordsPerSecond": 1}
         if trouble == "deadline":
             spec["activeDeadlineSeconds"] = 3
+        sends_again = not span.startswith("waiting") and self.simulation.seed % 2 == 1
+        if sends_again:
+            spec["accept"] = ["CopiedBefore"]
+        attempt = self._apply(spec, trouble)
+        if attempt.phase == "Refused" and troubles.must_accept_waiting_again(self.simulation, attempt.message):
+            attempt = self._apply(spec | {"accept": ["WaitingAgain"]}, trouble)
+        chosen = [letter for letter in letters if is_selected(letter)]
+        has_settled = any(not letter.may_wait_for(group) for letter in chosen)
+        self._judge(group, chosen, attempt, sends_again=sends_again)
+        leaves_out = has_settled and not sends_again and not span.startswith("waiting")
+        if leaves_out and attempt.phase == "Completed" and "CopiedBefore" not in attempt.message:
+            self.simulation.violate("a Redrive says how to send the dead letters that it leaves out", attempt.message)
+        self._backlog.check_counts()
+
+    def _apply(self, spec, trouble):
         before = self._backlog.count_copies()
-        attempt = troubles.run_manifest(
+        return troubles.run_manifest(
             self.simulation, next(self._names), spec, trouble, lambda: self._backlog.count_copies() != before
         )
-        chosen = [letter for letter in letters if is_selected(letter)]
-        self._judge(group, chosen, attempt, is_from_waiting=span.startswith("waiting"))
-        self._backlog.check_counts()
 
     @action(1.5, always=True, group=list_group_names)
     def send_all(self, group):
@@ -102,7 +111,15 @@ class BacklogRedrives(Subject):
         result, attempt = troubles.run_command(
             self.simulation, next(self._names), "group", "redrive", group.name, *flags
         )
-        sent = self._judge(group, self._book.letters, attempt, is_from_waiting=True)
+        sent = self._judge(group, self._book.letters, attempt, sends_again=False)
+        if attempt and troubles.is_too_scattered(self.simulation, attempt):
+            self.send_all(group=group.name, then=0)
+            return
+        is_exit_code_right = (
+            self._book.list_possibly_waiting(group) if result.exit_code else not self._book.list_waiting(group)
+        )
+        if not is_exit_code_right:
+            self.simulation.violate("group redrive exits with 3 exactly if dead letters remain", result.output)
         if not self._has_strays and not len(sent) <= counted <= len(sent) + markers:
             self.simulation.violate("group redrive sends what the group has counted", f"{counted}: {result.output}")
         for warning in list_warned(attempt.status, "WaitingAgain") if attempt else ():
@@ -138,7 +155,7 @@ class BacklogRedrives(Subject):
                 return {}, letters
         return waiting, letters
 
-    def _judge(self, group, chosen, attempt, *, is_from_waiting):
+    def _judge(self, group, chosen, attempt, *, sends_again):
         """Compare what has arrived with the book, and then enter it there. Without an Attempt, none was to be sent."""
         violate = self.simulation.violate
         sent = self._backlog.collect_sent()
@@ -148,33 +165,19 @@ class BacklogRedrives(Subject):
         own = [letter for letter in chosen if letter.origin == group.origin]
         if len(set(sent)) < len(sent) or not set(sent) <= set(own):
             violate(_ALL_WAITING, f"{sent}, of {own}: {words}")
-        due = [letter for letter in own if letter.standings[group] is Standing.WAITS or not is_from_waiting]
+        due = [letter for letter in own if letter.standings[group] is Standing.WAITS or sends_again]
         if is_complete and (missing := [letter for letter in due if letter not in sent]):
             violate(_ALL_WAITING, f"{missing} are missing: {words}")
-        if is_from_waiting:
+        if not sends_again:
             self._check_none_is_settled(group, sent, status, words)
-            chosen = [letter for letter in chosen if letter.may_wait_for(group)]
-        elif any(letter.copies > 1 for letter in sent) and not list_warned(status, *_REPEAT_WARNINGS):
+        elif any(not letter.may_wait_for(group) for letter in sent) and not list_warned(status, "CopiedBefore"):
             violate(_UNANNOUNCED, f"{sent}: {words}")
         if sent and bool(list_warned(status, "SharedDeadLetters")) != (len(self._book.groups) > 1):
             violate("a Redrive warns if another group has the same dead-letter topic", words)
         for letter in sent:
             letter.past.append("sent by a filter" if attempt and "select" in attempt.spec else "sent")
-        unrecorded = self._list_unrecorded(attempt, sent)
-        now = self.simulation.now
-        self._book.note_redrive(group, chosen, sent, now, is_complete=is_complete, unrecorded=unrecorded)
+        self._book.note_sent(sent, self.simulation.now)
         return sent
-
-    def _list_unrecorded(self, attempt, sent):
-        """The partitions whose sent dead letters may still wait. A result has to list them, but a deletion has none."""
-        if not attempt or not self._sites.has_little_room:
-            return ()
-        if attempt.phase not in ENDED:
-            return range(PARTITIONS)
-        partitions = attempt.status.get("progress", {}).get("unrecordedPartitions", ())
-        if partitions and sent and "still count as waiting" not in attempt.message:
-            self.simulation.violate("a result says that sent dead letters still wait", attempt.message)
-        return partitions
 
     def _check_none_is_settled(self, group, sent, status, words):
         """A warning about a recovery excuses only the dead letters that the offset for each partition doesn't cover."""
@@ -185,6 +188,3 @@ class BacklogRedrives(Subject):
             self.simulation.violate(
                 "a plan says that dead letters wait again after a recovery", f"{forgotten}: {words}"
             )
-        unrecorded = [letter for letter in sent if letter.standings[group] is Standing.UNRECORDED]
-        if unrecorded and not list_warned(status, "WaitingAgain", *_REPEAT_WARNINGS):
-            self.simulation.violate(_UNANNOUNCED, f"{unrecorded}: {words}")

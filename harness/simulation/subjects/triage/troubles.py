@@ -27,11 +27,28 @@ def name_jobs(prefix):
     return (f"{prefix}-{number}" for number in itertools.count(1))
 
 
+def is_too_scattered(simulation, attempt):
+    """Whether a Redrive has stopped because it can't record more offsets, which takes the lowered limit."""
+    return simulation.sites.has_little_room and attempt.phase == "Failed" and "can't record more" in attempt.message
+
+
+def must_accept_waiting_again(simulation, message):
+    """Whether a Redrive was refused for dead letters that wait again, which takes a recovery."""
+    return simulation.recoveries.count > 0 and "[WaitingAgain]" in message
+
+
 def run_command(simulation, name, *arguments):
-    """Run a command that waits for the ReplayJob ``name``; returns its result, and the Attempt or None."""
+    """Run a command that waits for the ReplayJob ``name``; returns its result, and the Attempt or None.
+
+    The exit code 3 is left to the caller to judge.
+    """
     workers = simulation.sites.primary.region.workers
-    result, attempt = workers.create_by_command(name, {}, *arguments, "--name", name, "--yes", "-n", workers.namespace)
-    if result.exit_code or (attempt and attempt.phase != "Completed"):
+    command = (*arguments, "--name", name, "--yes", "-n", workers.namespace)
+    result, attempt = workers.create_by_command(name, {}, *command)
+    if not attempt and must_accept_waiting_again(simulation, result.output):
+        result, attempt = workers.create_by_command(name, {}, *command, "--accept", "WaitingAgain")
+    has_failed = result.exit_code not in (0, 3) or (attempt and attempt.phase != "Completed")
+    if has_failed and not (attempt and is_too_scattered(simulation, attempt)):
         simulation.violate(_ENDS, result.output)
     return result, attempt
 
@@ -52,7 +69,7 @@ def run_manifest(simulation, name, spec, trouble, is_under_way):
         _watch(simulation, lambda: is_under_way() or has_ended())
         _interrupt(site, attempt, trouble)
     is_stopped = trouble in (*_INTERRUPTIONS, "worker killed, and cancelled", "deadline")
-    if not simulation.sites.wait_until(has_ended, 120) or not (is_stopped or attempt.phase == "Completed"):
+    if not simulation.sites.wait_until(has_ended, 120) or not (is_stopped or _has_ended_well(simulation, attempt)):
         simulation.violate(_ENDS, f"{attempt.phase}: {attempt.words}")
     site.region.operator.writes_left = None
     site.writes_of_next_pod = None
@@ -60,6 +77,12 @@ def run_manifest(simulation, name, spec, trouble, is_under_way):
         simulation.sites.expect(_ENDS, lambda: site.region.get(attempt.key) is None)
     simulation.sites.expect(_ENDS, lambda: site.region.operator.alive)
     return attempt
+
+
+def _has_ended_well(simulation, attempt):
+    if attempt.phase == "Refused":
+        return must_accept_waiting_again(simulation, attempt.message)
+    return attempt.phase == "Completed" or is_too_scattered(simulation, attempt)
 
 
 def _watch(simulation, has_happened):

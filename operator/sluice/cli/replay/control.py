@@ -124,7 +124,8 @@ def _explain_final_dismissal(job: ReplayJob) -> str:
     place = f"-n {job.namespace}"
     redrive = (
         f"kubectl sluice replay create NAME --cluster {name_cluster(job.spec.cluster_ref)} --dead-letters-of "
-        f"{job.spec.source.dead_letters_of} --partition PARTITION --from offset:START --to offset:END {place}"
+        f"{job.spec.source.dead_letters_of} --partition PARTITION --from offset:START --to offset:END "
+        f"--accept CopiedBefore {place}"
     )
     return (
         f"{job.name} is a dismissal, which can't be undone. To send its dead letters after all, look up their offsets "

@@ -57,6 +57,8 @@ class WaitingStart:
         self._unfinished: dict[str, list[_Span]] = {}
         # The offsets that each replay from before a restore may have handled, by the replay's time and name.
         self._restored: dict[tuple[str, str], RangesByPartition] = {}
+        # The offsets whose wait after a restore was accepted. What remains there couldn't be sent.
+        self._accepted: set[_Span] = set()
         self._takers: list[tuple[str, str]] = []
         """Time and description of the latest Redrives that have read dead letters which the topic still has."""
         self._taker_count = 0
@@ -71,6 +73,8 @@ class WaitingStart:
             self._unfinished[other.name] = list(self._list_unread(other))
         if other.restored:
             self._add_restored(other)
+        elif other.finished and self._shares_origin(other) and _has_sent_all_waiting_again(other):
+            self._accepted.update(self._list_spans(list_planned_offsets(other.plan)))
         # A replay that started at Waiting shows that no dead letter waited before its start.
         if other.from_waiting and self._has_same_letters(other):
             self._passed.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
@@ -134,10 +138,12 @@ class WaitingStart:
 
     def warn_of_restored(self, planned: RangesByPartition) -> list[ReplayWarning]:
         """A warning if some of the ``planned`` dead letters may wait only because of a restore or a promotion."""
+        accepted = _merge_spans(self._accepted)
+        doubtful = {number: offsets - accepted.get(number, NO_OFFSETS) for number, offsets in planned.items()}
         names = [
             name
             for (_, name), offsets in sorted(self._restored.items(), reverse=True)
-            if any(some & planned.get(number, NO_OFFSETS) for number, some in offsets.items())
+            if any(some & doubtful.get(number, NO_OFFSETS) for number, some in offsets.items())
         ]
         return [warn_of_waiting_again(list(dict.fromkeys(names)))] if names else []
 
@@ -178,6 +184,11 @@ def _merge_spans(spans: Iterable[_Span]) -> dict[int, OffsetRanges]:
     for number, start, end in spans:
         ranges[number].append((start, end))
     return {number: OffsetRanges.of(some) for number, some in ranges.items()}
+
+
+def _has_sent_all_waiting_again(other: EarlierReplay) -> bool:
+    has_selected_all = not other.counts.filtered and not any(map(other.plan.has_times, other.plan.partitions))
+    return has_selected_all and bool(find_warnings(other.plan, WarningCode.WAITING_AGAIN))
 
 
 def _find_handled(other: EarlierReplay) -> dict[int, OffsetRanges]:
