@@ -203,7 +203,9 @@ async def test_after_a_switchover_only_dead_letters_beyond_the_first_waiting_one
     assert "may wait again" in " ".join((await new.run_command("standby", "show", CLUSTER)).split())
 
     await apply_group(new)
-    printed = await new.run_command("group", "redrive", ORDERS, "--yes", "--accept-reordering")
+    printed = await new.run_command(
+        "group", "redrive", ORDERS, "--yes", "--accept-reordering", "--accept", "WaitingAgain"
+    )
     assert "/urgent had already sent or given up" in printed
     assert [read.value for read in await new.read(ORDERS)] == [b"4", b"2", b"3", b"4", b"5"]
 

@@ -558,12 +558,10 @@ async def test_a_redrive_of_a_group_without_a_format_says_what_to_set(ask, objec
     assert (status, "has no spec.deadLetters.format" in text) == (422, True)
 
 
-@pytest.mark.parametrize(("code", "repeats"), [(WarningCode.COPIED_BEFORE, True), (WarningCode.RECOMPRESSED, False)])
-async def test_a_redrive_needs_agreement_if_it_sends_dead_letters_again(ask, objects, code, repeats):
+async def test_a_redrive_can_send_dead_letters_that_have_reached_the_default_limit(ask, objects):
     await make_billing(objects, format="Connect")
-    objects.status = {"phase": "Planned", "plan": PLAN | {"offsets": 3, "warnings": ["…"], "warningCodes": [code]}}
-    assert json.loads((await ask("/api/redrive/plan", REDRIVE))[1])["repeats"] is repeats
-    assert list(objects.bodies) == ["billing"]
+    _, text, _ = await ask("/api/redrive/manifest", REDRIVE | {"maxReplays": "5"})
+    assert "maxReplays: 5" in json.loads(text)["manifest"]
 
 
 async def test_a_dismissal_is_listed_and_has_a_page(ask, objects):

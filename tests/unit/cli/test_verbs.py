@@ -15,8 +15,7 @@ from sluice.cli import group_redrive, group_replay
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
 from sluice.kube.errors import AlreadyExistsError
-from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets, warn_of_repeats
-from sluice.plan.replay.planning.redrive_start_offsets import warn_of_unroutable_before_start
+from sluice.plan.replay.planning.deleted_start import warn_of_skipped_start
 from sluice.plan.warnings.start_warnings import warn_of_deleted_start
 from sluice.plan.warnings.stored_warnings import (
     serialize_warnings,
@@ -310,23 +309,8 @@ def test_a_busy_topic_is_no_obstacle_if_no_dead_letter_waits(shop: Shop) -> None
 
 
 @pytest.mark.parametrize("end", [4, 9], ids=["none waits", "some wait"])
-@pytest.mark.parametrize(
-    "warning", [warn_of_unroutable_before_start("shop/last"), warn_of_deleted_start(2, "partition 0")]
-)
-def test_a_redrive_warns_once_of_dead_letters_that_nobody_has_sent(
-    shop: Shop, warning: ReplayWarning, end: int
-) -> None:
+def test_a_redrive_warns_once_of_dead_letters_that_were_deleted_unsent(shop: Shop, end: int) -> None:
+    warning = warn_of_skipped_start(warn_of_deleted_start(2, "partition 0").text)
     shop.of_dry_run = planned((4, end))
     shop.of_dry_run["plan"] |= serialize_warnings([warning])
     assert run("group redrive billing").stderr.count(f"warning: {warning.text}\n") == 1
-
-
-@pytest.mark.parametrize(("flags", "exit_code"), [("", 1), ("--yes", 0)])
-def test_a_redrive_warns_once_of_dead_letters_that_it_would_send_again(shop: Shop, flags: str, exit_code: int) -> None:
-    warning = warn_of_repeats(
-        SharedOffsets(job="shop/last", target="orders", when="yesterday", copied=2), has_own_filter=False
-    )
-    shop.of_dry_run = planned((4, 9))
-    shop.of_dry_run["plan"] |= serialize_warnings([warning])
-    result = run(f"group redrive billing {flags}")
-    assert (result.stderr.count(warning.text), result.exit_code) == (1, exit_code)

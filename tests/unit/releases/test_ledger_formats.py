@@ -14,8 +14,6 @@ from sluice.api.schema import SchemaFormat, TopicSchema
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.planning.gaps import with_gaps
-from sluice.plan.replay.planning.redrive_start_offsets import warn_of_unroutable_before_start
-from sluice.plan.warnings.stored_warnings import with_warnings
 from sluice.schema.schema import NO_SCHEMAS, Schema, Schemas
 from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.filtered_redrives import NOW, SENT, SOME, make_plan
@@ -41,7 +39,7 @@ SEVERAL = ReplayPlan.model_validate(
     COPY | {"topics": TOPICS, "partitions": [RANGE | {"topic": topic["source"]} for topic in TOPICS]}
 )
 REST = with_gaps(make_plan(14), {0: OffsetRanges.parse("1-8,10-12")})
-AROUND_SKIPPED = with_warnings(REST, [warn_of_unroutable_before_start("shop/first")])
+AROUND_SKIPPED = REST.model_copy(update={"warnings": ["some weren't sent"], "warning_codes": ["UnroutableBeforeStart"]})
 DISMISSAL = REST.model_copy(update={"destinations": []})
 
 BASE = LedgerEntry(key=KEY, state=LedgerState.PLANNED, uid="uid", plan=make_plan(14), max_batch_bytes=5, at="2026")

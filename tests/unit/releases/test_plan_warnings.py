@@ -14,7 +14,6 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.journal.rewind_ledger import RewindEntry, RewindState
-from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.frozen_plan import empty_plan, plan_replay, with_plan_hash
 from sluice.plan.replay.planning.plan_input import SourcePartition
 from sluice.plan.replay.planning.range_warnings import (
@@ -44,7 +43,11 @@ _OF_SHORTER_RANGES = {
 
 
 def list_written(release):
-    return [ReplayWarning(WarningCode(code), text) for code, texts in WRITTEN[release].items() for text in texts]
+    """Nothing depends on the warning about skipped dead letters any more, so it keeps only its text."""
+    codes = {
+        name: WarningCode("Unclassified" if name == "UnroutableBeforeStart" else name) for name in WRITTEN[release]
+    }
+    return [ReplayWarning(codes[name], text) for name, texts in WRITTEN[release].items() for text in texts]
 
 
 def store_in_ledger(plan):
@@ -83,7 +86,6 @@ def test_a_replay_that_an_earlier_release_planned_ends_with_what_its_plan_warned
         assert bool(describe_curtailed_range(plan)) == (warning.code in _OF_SHORTER_RANGES), warning
         assert bool(describe_short_retention(plan)) == (warning.code == "ShortRetention"), warning
         assert bool(explain_empty_plan(plan)) == (warning.code in ("EmptyRange", "EmptyUndatedRange")), warning
-        assert bool(find_repeats(plan)) == (warning.code in ("CopiedBefore", "UnknownCopies")), warning
 
 
 def test_a_plan_keeps_its_hash_when_its_warnings_get_codes():

@@ -56,15 +56,6 @@ def test_a_redrive_into_a_topic_in_use_accepts_reordering(simulation, team, read
     expect_each_sent_once(team)
 
 
-def test_a_redrive_that_would_repeat_dead_letters_starts_at_the_waiting_ones(team, reader):
-    reader.run("group redrive orders --accept-reordering")
-    team.fail(3)
-    told = reader.run(f"{REDRIVE} --from Earliest", exit_code=1)
-    start = re.search(r"to skip them, set (--from \w+)", told)[1]
-    reader.follow(reader.run(f"{REDRIVE} {start}"), "replay watch")
-    expect_each_sent_once(team)
-
-
 def test_a_redrive_with_the_wrong_format_is_repeated_with_the_format_of_the_headers(team, reader):
     told = reader.follow(reader.run(f"{REDRIVE} --redrive Connect"), "replay watch", exit_code=1)
     reader.follow(told, "kubectl delete")

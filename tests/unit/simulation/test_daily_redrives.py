@@ -118,8 +118,7 @@ def test_a_redrive_that_continued_after_it_was_deleted_isnt_taken_to_have_stoppe
     result = team.run("redrive", "--accept-reordering")
     assert result.exit_code == 1
     assert "ReplayJob shop/twice may have copied" in result.output
-    assert "kubectl sluice group dismiss orders --only" in result.output
-    assert "--from" not in result.output.splitlines()[-1]
+    assert "kubectl sluice group dismiss --only" in result.output
 
 
 def test_a_failed_redrive_that_is_tried_again_too_late_still_shows_where_it_stopped(simulation, team):
@@ -154,15 +153,13 @@ def test_the_count_follows_a_redrive_whose_status_ends_later_than_its_ledger_ent
     assert f"{len(team.list_waiting())} records are waiting" in team.run("show").stdout
 
 
-def test_the_warning_about_skipped_dead_letters_ends_when_its_advice_is_followed(simulation, team):
+def test_skipped_dead_letters_are_sent_by_a_redrive_for_their_origin(simulation, team):
     team.fail(4)
     team.fail(2, team.other_topic)
     run_replay(simulation, "first", team.build_redrive(onUnroutable="Skip"))
-    assert "ReplayJob shop/first skipped them" in team.run("redrive").output
-    strays = team.build_redrive(onUnroutable="Skip", topics=[{"origin": team.other_topic}])
-    run_replay(simulation, "strays", strays | {"source": {"topic": team.letters}})
+    assert "2 records are waiting" in team.run("show").stdout
+    assert team.run("redrive", "--topic", team.other_topic, "--accept-reordering").exit_code == 0
     assert (team.list_waiting(), set(team.count_sent().values())) == ([], {1})
-    assert "skipped" not in team.run("redrive").output
 
 
 def test_the_oldest_dead_letter_may_be_behind_the_first(simulation, team):

@@ -186,20 +186,14 @@ def test_retention_that_deletes_sent_dead_letters_loses_only_the_others(simulati
     assert read_status(simulation, team.key)["deleted"]["records"] == 2
 
 
-@pytest.mark.parametrize("cause", ["too scattered", "latestPerKey"])
-def test_a_redrive_that_cant_record_its_dead_letters_says_that_they_still_wait(simulation, team, monkeypatch, cause):
-    fail(simulation, team, "abababab")
-    spec = select(team, "a")
-    if cause == "too scattered":
-        monkeypatch.setattr(handled_offsets, "MOST_BYTES", 12)
-    else:
-        spec["select"]["latestPerKey"] = True
-    first = run_replay(simulation, "first", spec)
-    assert "sent from partition 0 still count as waiting" in first.words
-    assert (first.status["progress"]["unrecordedPartitions"], read_metric(simulation)) == ([0], 8)
-    result = team.run("redrive", "--accept-reordering")
-    assert result.exit_code == 1
-    assert "ReplayJob shop/first copied at most" in result.output
+def test_a_redrive_that_cant_record_more_stops_and_the_next_ones_continue(simulation, team, monkeypatch):
+    fail(simulation, team, "ab" * 5)
+    monkeypatch.setattr(handled_offsets, "MOST_BYTES", 10)
+    for number in (1, 2):
+        run_replay(simulation, f"part-{number}", select(team, "a"), ends_as="Failed")
+        assert read_metric(simulation) == len(team.list_waiting()) == 10 - 2 * number
+    run_replay(simulation, "part-3", select(team, "a"))
+    send_the_rest(simulation, team)
 
 
 def test_the_count_stays_right_if_the_status_has_no_room_for_the_ranges(simulation, team, monkeypatch):
@@ -212,35 +206,6 @@ def test_the_count_stays_right_if_the_status_has_no_room_for_the_ranges(simulati
     assert (status.get("redrivenRanges"), status["unlistedPartitions"]) == (None, [0])
 
 
-def test_dead_letters_that_a_filtered_redrive_has_skipped_still_wait_for_a_group_with_other_origins(simulation, team):
-    other = simulation.apply(
-        "ConsumerGroup",
-        "shop",
-        "refunds",
-        simulation.kubernetes.peek(*team.key)["spec"] | {"topics": [team.other_topic]},
-    )
-    assert other is not None
-    fail(simulation, team, "ba")
-    fail(simulation, team, "a", origin=team.other_topic)
-    fail(simulation, team, "b")
-    run_replay(simulation, "first", select(team, "a", onUnroutable="Skip"))
-    assert read_metric(simulation) == 2
-    assert "shop/first skipped" in simulation.get_condition(team.key, "DeadLettersWithinLimit")["message"]
-    run_replay(simulation, "rest", team.build_redrive())
-    assert (read_metric(simulation), team.list_waiting()) == (0, [b"2"])
-    run_replay(simulation, "refunds", team.build_redrive(onUnroutable="Skip", topics=[{"origin": team.other_topic}]))
-    assert (team.list_waiting(), set(team.count_sent().values())) == ([], {1})
-
-
-def test_the_warning_about_skipped_dead_letters_ends_when_they_are_sent_from_the_same_range(simulation, team):
-    fail(simulation, team, "ba")
-    fail(simulation, team, "a", origin=team.other_topic)
-    run_replay(simulation, "first", select(team, "a", onUnroutable="Skip"))
-    assert "shop/first skipped them" in team.run("redrive", "--dry-run").output
-    run_replay(simulation, "strays", team.build_redrive(onUnroutable="Skip", topics=[{"origin": team.other_topic}]))
-    assert "shop/first skipped" not in send_the_rest(simulation, team).words + team.run("redrive").output
-
-
 def test_dead_letters_that_a_filtered_redrive_has_skipped_still_wait_if_it_sent_nothing(simulation, team):
     fail(simulation, team, "b")
     fail(simulation, team, "a", origin=team.other_topic)
@@ -248,15 +213,15 @@ def test_dead_letters_that_a_filtered_redrive_has_skipped_still_wait_if_it_sent_
     assert read_metric(simulation) == 2
 
 
-def test_two_filters_for_two_origins_dont_end_the_warning_about_what_each_has_skipped(simulation, team):
+def test_dead_letters_that_two_filters_for_two_origins_have_skipped_still_wait(simulation, team):
     team.apply_group("orders", team.other_topic)
     fail(simulation, team, "ab")
     fail(simulation, team, "ab", origin=team.other_topic)
     run_replay(simulation, "orders", select(team, "a", onUnroutable="Skip"))
     run_replay(simulation, "refunds", select(team, "b", onUnroutable="Skip", topics=[{"origin": team.other_topic}]))
-    assert (read_metric(simulation), team.list_waiting()) == (0, [b"1", b"2"])
-    assert "skipped dead letters" in simulation.get_condition(team.key, "DeadLettersWithinLimit")["message"]
-    assert "weren't sent" in team.run("redrive", "--accept-reordering", "--yes").output
+    assert (read_metric(simulation), team.list_waiting()) == (2, [b"1", b"2"])
+    assert team.run("redrive", "--accept-reordering", "--yes").exit_code == 0
+    assert (team.list_waiting(), set(team.count_sent().values())) == ([], {1})
 
 
 def test_a_changed_spec_that_continues_a_range_by_time_gives_up_no_dead_letter_of_other_times(simulation, team):

@@ -32,8 +32,8 @@ def test_invalid_records_follow_a_copy_into_the_partitions_of_their_keys():
 def test_group_redrive_names_the_trial_that_took_the_dead_letters():
     with story("letters", 1) as simulation:
         simulation.routes.redrive(kind="Spring", of_origin=None, to="wider", of_target=None, by_group=True)
-        (command,) = (one for one in simulation.notices if one.source == "command")
-        assert "taken by ReplayJob shop/orders-1, which sent 9 records to orders-1-retry" in command.text
+        *_, command = (one for one in simulation.notices if one.source == "command")
+        assert "by ReplayJob shop/orders-1, which sent 9 records to orders-1-retry" in command.text
 
 
 def make_shop(simulation, *origins):
@@ -68,13 +68,9 @@ def test_group_show_names_the_trial_that_took_the_dead_letters_after_it_is_delet
         assert "0 records are waiting in letters\nHandled by:    ReplayJob shop/trial, which sent 2 records to" in shown
 
 
-def test_a_group_names_the_redrive_that_skipped_unroutable_dead_letters_although_it_is_deleted():
+def test_a_dead_letter_that_a_deleted_redrive_has_skipped_still_waits():
     with Simulation([ExternalCluster, ReplayWorkers], 1) as simulation:
         make_shop(simulation, "orders", "payments")
         assert [run_and_delete_trial(simulation) for _ in range(2)] == ["Completed", "AlreadyCompleted"]
         shown = simulation.command("group", "show", "billing", "-n", "shop").stdout
-        assert "0 records are waiting" in shown
-        assert "ReplayJob shop/trial skipped dead letters that it couldn't route" in shown
-        result = simulation.command("group", "redrive", "billing", "--accept-reordering", "-n", "shop")
-        assert "no dead letters are waiting" in result.stdout
-        assert "ReplayJob shop/trial skipped them" in result.stderr
+        assert "1 record is waiting" in shown

@@ -39,7 +39,7 @@ def test_the_flag_that_a_failed_redrive_advises_sends_the_rest_exactly_once(simu
 
     simulation.wait(20)
     result = team.run("redrive", "--accept-reordering", "--yes", "--skip-unroutable")
-    assert result.exit_code == 0, result.output
+    assert result.exit_code == 3, result.output
     assert team.list_waiting() == []
     assert list(team.count_sent().values()) == [1] * 8
 

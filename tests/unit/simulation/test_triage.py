@@ -28,17 +28,17 @@ def test_one_cause_is_sent_today_one_after_a_switchover_and_one_never(simulation
     assert copies == {("shop.NoStock", 1), ("shop.BadCard", 1), ("shop.Malformed", 0)}
 
 
-def test_a_warning_doesnt_excuse_dead_letters_before_the_first_waiting_one(simulation, monkeypatch):
+def test_an_accepted_risk_doesnt_excuse_dead_letters_before_the_first_waiting_one(simulation, monkeypatch):
     monkeypatch.setattr(waiting_groups, "plan_waiting_groups", lambda *_: {})
     monkeypatch.setattr(simulation.backlog, "read_count", lambda _: 0)
     simulation.dismissals.give_up(group=BILLING, which="all")
     simulation.recoveries.recover(way="switchover")
-    with pytest.raises(ViolationError, match=r"sends none that was sent or given up.*wait again"):
+    with pytest.raises(ViolationError, match=r"sends no dead letter that was sent or given up.*wait again"):
         simulation.redrives.send_all(group=BILLING)
 
 
-def test_dead_letters_behind_a_waiting_one_may_only_be_sent_again_with_a_warning(simulation, monkeypatch):
-    monkeypatch.setattr(WaitingStart, "_warn_of_restored", lambda *_: [])
+def test_dead_letters_behind_a_waiting_one_may_only_be_sent_again_if_that_is_accepted(simulation, monkeypatch):
+    monkeypatch.setattr(WaitingStart, "warn_of_restored", lambda *_: [])
     simulation.dismissals.give_up(group=BILLING, which="the newest")
     simulation.recoveries.recover(way="switchover")
     with pytest.raises(ViolationError, match="a plan says that dead letters wait again"):

@@ -11,7 +11,6 @@ import typer
 import yaml
 from typer.testing import CliRunner, Result
 
-from sluice.api.base import DRY_RUN_OF
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_target import Target
 from sluice.cli.main import app
@@ -41,8 +40,6 @@ class Operator:
     may_delete: bool = True
     has_read_returns: bool = False
     """Whether the group has also read all of a second topic."""
-    sent_by: tuple[str, str | None] = ("last-week", None)
-    """Name and runId of the Redrive that has sent dead letters before."""
     warnings: tuple[str, ...] = ()
     """Further warnings of each plan."""
     obstacle: tuple[str, str, str] | None = None
@@ -67,27 +64,15 @@ class Operator:
             return {**body, "status": {"phase": phase, "conditions": [ready]}}
         if "-look-" not in name:
             return body
-        name = body["metadata"]["annotations"][DRY_RUN_OF]
-        return {**body, "status": self.status(body["spec"], name) if self.present else {}}
+        return {**body, "status": self.status(body["spec"]) if self.present else {}}
 
     async def delete(self, _version: str, _kind: str, _namespace: str, name: str) -> None:
         if not self.may_delete:
             raise ForbiddenError(403, "Forbidden", "DELETE is forbidden")
         del self.objects[name]
 
-    def status(self, spec: Mapping[str, Any], name: str) -> dict[str, Any]:
+    def status(self, spec: Mapping[str, Any]) -> dict[str, Any]:
         assert spec["dryRun"]
-        if "rewind" not in spec:
-            start = spec["source"]["range"]["from"]
-            offsets = self.end
-            ids = {"sourceTopicId": "s", "targetTopicId": "t"}
-            plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "offsets": offsets, "partitions": [], **ids}
-            repeats = start != {"at": "Waiting"}
-            if repeats and self.sent_by != (name, spec.get("runId")):
-                again = "copied 12 of these offsets to sales by then: this replay copies them again"
-                plan["warnings"] = [f"ReplayJob n/{self.sent_by[0]} {again}"]
-            plan["warnings"] = [*plan.get("warnings", ()), *self.warnings]
-            return {"phase": "Planned", "plan": plan}
         place = TopicPartition("sales", 0)
         topics = {
             "sales": TopicDescription(
@@ -204,48 +189,13 @@ REDRIVE = "replay create back -n n --cluster demo --dead-letters-of billing --re
         ("--exclude-replayed", "Waiting"),
     ],
 )
-def test_a_groups_dead_letters_are_the_waiting_ones_unless_a_range_is_set(more: str, start: str) -> None:
+def test_a_groups_dead_letters_start_at_waiting_unless_a_range_is_set(more: str, start: str) -> None:
     result = run(f"{REDRIVE} {more} -o yaml")
     assert yaml.safe_load(result.stdout)["spec"]["source"]["range"]["from"] == {"at": start}
 
 
 def test_a_copy_cannot_start_at_what_waits() -> None:
     assert "--from Waiting works only with --redrive or --dead-letters-of" in run(f"{COPY} Waiting -o yaml").output
-
-
-def test_dead_letters_are_sent_a_second_time_only_after_a_yes(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    result = run(f"{REDRIVE} --from Earliest")
-    assert result.exit_code == 1
-    assert "ReplayJob n/last-week copied 12 of these offsets" in result.output
-    assert "add --yes; to skip them, set --from Waiting" in result.output
-    assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "n").exit_code == 1
-    assert operator.objects == {}
-    assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "y").exit_code == 0
-    assert len(operator.created) == 1
-
-
-@pytest.mark.parametrize(
-    ("more", "sent_by", "present", "code"),
-    [
-        ("", ("last-week", None), True, 0),
-        ("", ("last-week", None), False, 0),
-        ("--from Earliest", ("last-week", None), False, 1),
-        ("--from Earliest --yes", ("last-week", None), True, 0),
-        ("--from Earliest --dry-run", ("last-week", None), True, 0),
-        ("--from Earliest", ("back", None), True, 0),
-        ("--from Earliest", ("back", "1"), True, 1),
-        ("--from Earliest --run-id 1", ("back", "1"), True, 0),
-        ("--from Earliest --run-id 2", ("back", None), True, 1),
-    ],
-)
-def test_nobody_is_asked_if_no_dead_letter_can_be_sent_twice(
-    operator: Operator, more: str, sent_by: tuple[str, str | None], present: bool, code: int
-) -> None:
-    operator.sent_by, operator.present = sent_by, present
-    assert run(f"{REDRIVE} {more}").exit_code == code
-    assert len(operator.created) == 1 - code
 
 
 def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
@@ -278,10 +228,9 @@ def test_a_copy_can_choose_partitions_by_key() -> None:
         (f"{REWIND} 9h --only-back", True),
         (f"{REWIND} 100", True),
         (f"{REWIND} 9h", True),
-        (REDRIVE, True),
     ],
 )
-def test_a_rewind_or_a_redrive_prints_the_warnings_of_its_plan_once(
+def test_a_rewind_prints_the_warnings_of_its_plan_once(
     operator: Operator, monkeypatch: pytest.MonkeyPatch, command: str, in_scripts: bool
 ) -> None:
     operator.warnings = ("something is left out",)

@@ -46,14 +46,14 @@ def build_redrive(range_=FROM_WAITING, origin="orders", on_unroutable="Fail", **
     return spec | {"provenance": "Headers", "ordering": "AcceptReordering"} | fields
 
 
-async def run_job(world, spec):
+async def run_job(world, spec, ends_as="Completed"):
     """Run a ReplayJob to its end, and return its status."""
     await pass_time(world, 60)
     key = world.put("ReplayJob", f"job-{next(_NUMBERS)}", spec)
     await reconcile_often(world, key)
     await run_workers(world)
     await reconcile_often(world, key)
-    assert world.status(key)["phase"] == "Completed", world.message(key)
+    assert world.status(key)["phase"] == ends_as, world.message(key)
     for job in world.find_keys("Job", "ns"):
         world.delete(job, force=True)
     return world.status(key)

@@ -34,7 +34,7 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 
-BOTH_WARNINGS = {"WaitingAgain", "CopiedBefore"}
+ACCEPT = ["WaitingAgain"]
 GROUP_AUTHORIZATION_FAILED = 30
 
 
@@ -113,29 +113,33 @@ async def test_those_that_were_handled_after_the_restore_point_wait_again_with_a
     await lose_everything(world, RESTORE | {"time": point, "allowOlderThan": newest})
     (warning,) = list_waiting_again(await advance(world))
     assert "in topic dead that were sent or given up may wait again" in warning
-    assert await redrive_waiting(world) == ([2, 3, 4, 5], {"WaitingAgain"})
+    assert await redrive_waiting(world, accept=ACCEPT) == ([2, 3, 4, 5], {"WaitingAgain"})
     fail(world.kafka, 6)
     assert await redrive_waiting(world) == ([6], set())
 
 
 @story
-async def test_those_beyond_the_first_waiting_one_wait_again_with_a_warning(world):
+async def test_those_beyond_the_first_waiting_one_are_sent_again_only_if_that_is_accepted(world):
     await add_dead_letters(world)
     await dismiss_before(world, 2)
     await run_job(world, build_redrive({"from": {"offset": 6}, "to": {"offset": 8}}))
     assert list_waiting_again(await restore_now(world))
-    assert await redrive_waiting(world) == ([1, 2, 3, 4, 5], BOTH_WARNINGS)
+    refused = await run_job(world, build_redrive(), ends_as="Refused")
+    assert "spec.accept: [WaitingAgain]" in str(refused["conditions"])
+    assert await redrive_waiting(world, accept=ACCEPT) == ([1, 2, 3, 4, 5], {"WaitingAgain"})
 
 
 @story
-async def test_the_skipped_dead_letters_of_another_group_still_wait_for_that_group(world):
-    await add_dead_letters(world, 2)
-    fail(world.kafka, 2, origin=b"refunds")
-    assert await redrive_waiting(world, on_unroutable="Skip") == ([0, 1], set())
+async def test_a_skipped_dead_letter_still_waits_and_refuses_only_one_redrive(world):
+    await add_dead_letters(world, 1)
+    fail(world.kafka, 1, origin=b"refunds")
+    fail(world.kafka, 2)
+    assert await redrive_waiting(world, on_unroutable="Skip") == ([0, 2], set())
+    assert list_waiting_again(await restore_now(world))
+    assert await redrive_waiting(world, on_unroutable="Skip", accept=ACCEPT) == ([2], {"WaitingAgain"})
     fail(world.kafka, 3)
-    assert not list_waiting_again(await restore_now(world))
     assert await redrive_waiting(world, on_unroutable="Skip") == ([3], set())
-    assert (await redrive_waiting(world, origin="refunds", on_unroutable="Skip"))[0] == [2]
+    assert (await redrive_waiting(world, origin="refunds", on_unroutable="Skip"))[0] == [1]
 
 
 @story
@@ -242,7 +246,7 @@ async def test_without_the_acl_all_wait_again_and_the_event_the_result_and_the_p
         f"on groups with the prefix {WAITING_GROUPS}" in message for message in world.find_events("KafkaRefused")
     )
     assert list_waiting_again(await restore_now(world))
-    assert await redrive_waiting(world) == ([0, 1, 2, 3, 4, 5], BOTH_WARNINGS)
+    assert await redrive_waiting(world, accept=ACCEPT) == ([0, 1, 2, 3, 4, 5], {"WaitingAgain"})
 
 
 @story

@@ -65,7 +65,7 @@ async def test_the_standby_warns_before_and_after_a_promotion_of_those_beyond_th
     assert "in topic dead that were sent or given up would wait again after a promotion" in before
     (after,) = list_waiting_again(await take_over(world, "Switchover"))
     assert "in topic dead that were sent or given up may wait again" in after
-    assert await redrive_waiting(world) == ([1, 2, 3, 4, 5], {"WaitingAgain", "CopiedBefore"})
+    assert await redrive_waiting(world, accept=["WaitingAgain"]) == ([1, 2, 3, 4, 5], {"WaitingAgain"})
 
 
 @story
@@ -85,19 +85,15 @@ async def test_the_standby_warns_as_soon_as_it_has_copied_a_redrive_that_moves_n
 
 
 @story
-async def test_the_standby_warns_of_those_that_only_wait_again_for_another_group_of_the_topic(world):
+async def test_a_skipped_dead_letter_that_was_given_up_waits_for_no_group_after_a_promotion(world):
     await add_dead_letters(world, 1)
     fail(world.kafka, 1, origin=b"refunds")
     await redrive_waiting(world, on_unroutable="Skip")
-    fail(world.kafka, 2, origin=b"refunds")
-    await dismiss_before(world, 6)
+    await dismiss_before(world, 4)
     await start_standby(world)
-    for name in ("orders", "refunds"):
-        world.put(GROUP.kind, name, GROUP_SPEC | {"topics": [name]})
-    assert list_waiting_again(await follow(world))
-    assert list_waiting_again(await take_over(world, "Switchover"))
-    sent, codes = await redrive_waiting(world, origin="refunds", on_unroutable="Skip")
-    assert (sent, "WaitingAgain" in codes) == ([1, 2], True)
+    assert not list_waiting_again(await follow(world))
+    await take_over(world, "Switchover")
+    assert await redrive_waiting(world, origin="refunds") == ([], set())
 
 
 @story

@@ -16,7 +16,7 @@ from sluice.plan.replay.handled_dead_letters import collect_handled
 from sluice.plan.replay.planning.frozen_plan import explain_large_plan
 from sluice.plan.replay.planning.gaps import with_gaps
 from sluice.plan.replay.position.expression_problems import ProblemCount
-from sluice.plan.replay.position.handled_offsets import HandledOffsets, resume_handled
+from sluice.plan.replay.position.handled_offsets import HandledOffsets, resume_handled, share_ranges
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample
 from sluice.plan.replay.progress import CommittedPosition, measure_progress
 from sluice.plan.replay.status_messages import describe_outcome, report_failed
@@ -57,20 +57,40 @@ def test_damaged_metadata_gives_no_error_and_no_offset_beyond_its_position():
     assert readable > 100
 
 
-def test_the_metadata_stays_within_kafkas_limit_and_the_counts_come_first():
-    handled = HandledOffsets(0).add(scatter(499), 999)
+def test_the_metadata_stays_within_kafkas_limit_and_never_loses_the_ranges():
+    handled = HandledOffsets(999, scatter(499))
     samples = tuple(invalid_sample(offset, "ü" * 500) for offset in range(10))
-    position = Position(offset=999, counts=replace(SENT, samples=samples), handled=handled)
-    assert reread(position).handled == handled is not None
-
     problems = tuple(ProblemCount(cause, 10**12, 10**12, "ü" * 500) for cause in ExpressionProblem)
-    crowded = replace(position, counts=replace(position.counts, problems=problems), pause="unread:" + "ü" * 200)
-    assert max(len(position.metadata.encode()), len(crowded.metadata.encode())) <= 4096
-    assert (reread(crowded).handled, reread(crowded).counts.records) == (None, 12)
+    counts = replace(SENT, samples=samples, problems=problems)
+    position = Position(offset=999, counts=counts, handled=handled, pause="unread:" + "ü" * 200)
+
+    assert len(position.metadata.encode()) <= 4096
+    assert reread(position).handled == handled
+    assert [problem.records for problem in reread(position).counts.problems] == [10**12] * len(problems)
 
 
-def test_offsets_that_are_too_scattered_are_unknown():
-    assert HandledOffsets(0).add(scatter(500), 1000) is None
+@given(st.sets(st.integers(0, 2**62), max_size=5))
+def test_ranges_that_are_too_long_as_plain_numbers_are_compressed(some):
+    handled = HandledOffsets(2**62 + 1, scatter(5000) | OffsetRanges.of((offset, offset + 1) for offset in some))
+    assert handled.fits(MOST_RANGES)
+    assert HandledOffsets.read(handled.to_text()) == handled
+
+
+@pytest.mark.parametrize("text", ["z", "z!", "zAAAA", "zü"])
+def test_damaged_compressed_ranges_are_unknown(text):
+    assert HandledOffsets.read(text) is None
+
+
+@pytest.mark.parametrize("sizes", [[10**6], [10**6] * 1000, [10**6, *[1] * 999]])
+def test_the_ledger_has_room_for_the_shares_of_all_partitions(sizes):
+    plan = make_plan(*sizes)
+    positions = {}
+    for part in plan.partitions:
+        offsets = scatter(share_ranges(part.end, sum(sizes), len(sizes)))
+        positions[part.place] = CommittedPosition(
+            offset=part.end, counts=SENT, handled=HandledOffsets(part.end, offsets)
+        )
+    assert len(collect_handled(plan, positions)) == len(sizes)
 
 
 @pytest.mark.parametrize(
@@ -113,7 +133,7 @@ def test_the_ranges_of_a_thousand_partitions_dont_make_the_ledger_entry_too_larg
     entry = LedgerEntry(
         key="key", state=LedgerState.COMPLETED, uid="uid", plan=plan, max_batch_bytes=0, at=""
     ).with_handled(positions)
-    assert len(entry.to_json()) < 500_000
+    assert len(entry.to_json()) < 700_000
     assert len(measure_progress(plan, positions, None, NOW)[0].unrecorded_partitions) == 1000 - len(entry.handled)
 
 

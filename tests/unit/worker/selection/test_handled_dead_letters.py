@@ -1,4 +1,4 @@
-"""At each position that a worker may commit, the handled offsets include exactly the dead letters that it selected."""
+"""At each position that a worker may commit, the handled offsets include exactly the dead letters that it sent."""
 
 from dataclasses import replace
 from typing import NamedTuple
@@ -15,6 +15,7 @@ from sluice.worker.partition import PartitionCopy
 from sluice.worker.selection.dead_letter_origin import RecordOrigin
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import BytesMatch
+from sluice.worker.selection.recording_limit import RecordingLimit
 from sluice.worker.selection.redrive_routing import RedriveRouting
 from tests.unit.worker.selection.dead_letters import CONNECT, MARKS, RULES, headers_of
 from tests.unit.worker.selection.source_logs import LIMIT, build_batch, rows_of
@@ -49,7 +50,7 @@ def write_log(batches, holes):
     return data, by_offset
 
 
-def redrive(data, start, end, gaps=NO_OFFSETS, rate=None):
+def redrive(data, start, end, gaps=NO_OFFSETS, rate=None, most_ranges=1000):
     """The positions that may be committed, and the offsets of the dead letters that were sent."""
     rules = replace(MARKS, key=BytesMatch(exact=("yes",)))
     selection = PartitionSelection(
@@ -74,7 +75,8 @@ def redrive(data, start, end, gaps=NO_OFFSETS, rate=None):
         fetch_offset=start,
         handled=HandledOffsets(start),
     )
-    for batch in partition.selection.output_batches(memoryview(data), start, ()):
+    limit = RecordingLimit(HandledOffsets(start), most_ranges)
+    for batch in limit.select(partition.selection, memoryview(data), start, ()):
         partition.queue_batch(batch)
     sent = []
     positions = [partition.as_position()]
@@ -90,8 +92,9 @@ def redrive(data, start, end, gaps=NO_OFFSETS, rate=None):
     st.integers(0, 1),
     st.tuples(st.integers(0, 3), st.integers(0, 3)),
     st.sampled_from([None, MaximumRate(1, None)]),
+    st.sampled_from([1, 2, 1000]),
 )
-def test_handled_offsets_are_those_that_the_filters_and_times_select(batches, holes, margins, rate):
+def test_handled_offsets_are_those_that_were_sent(batches, holes, margins, rate, most_ranges):
     data, by_offset = write_log(batches, holes)
     start = margins[0]
     end = max(start, max(by_offset) + 1 - margins[1])
@@ -99,12 +102,14 @@ def test_handled_offsets_are_those_that_the_filters_and_times_select(batches, ho
     planned = {offset: letter for offset, letter in by_offset.items() if start <= offset < end and offset not in gaps}
     selected = {offset for offset, letter in planned.items() if letter.matches and letter.is_in_time}
 
-    positions, sent = redrive(data, start, end, gaps, rate)
-    assert sorted(sent) == sorted(offset for offset in selected if planned[offset].origin.topic == "orders")
+    positions, sent = redrive(data, start, end, gaps, rate, most_ranges)
+    reached = positions[-1].offset
+    assert sorted(sent) == sorted(one for one in selected if planned[one].origin.topic == "orders" and one < reached)
+    assert reached == end or len(positions[-1].handled.offsets.ranges) >= most_ranges
     for position in positions:
         assert position.handled.until == position.offset
         handled = {offset for offset in planned if offset in position.handled.offsets}
-        assert handled == {offset for offset in selected if offset < position.offset}
+        assert handled == {offset for offset in sent if offset < position.offset}
 
 
 def test_transaction_markers_dont_split_the_ranges():
@@ -114,7 +119,7 @@ def test_transaction_markers_dont_split_the_ranges():
     assert str(positions[-1].handled.offsets) == "1000-1998"
 
 
-def test_a_worker_sends_all_dead_letters_even_if_they_are_too_scattered_to_record():
+def test_a_worker_stops_within_a_batch_before_the_first_dead_letter_that_it_cant_record():
     data, _ = write_log([[Letter(), Letter(matches=False)] * 600], holes=0)
-    positions, sent = redrive(data, 0, 1200)
-    assert (positions[-1].offset, positions[-1].handled, len(sent)) == (1200, None, 600)
+    positions, sent = redrive(data, 0, 1200, most_ranges=100)
+    assert (positions[-1].offset, sent) == (200, list(range(0, 200, 2)))

@@ -12,7 +12,6 @@ from harness.simulation.kafka.batches import Batch
 from sluice.engine.replay.planning import active_producers as replay_writers
 from sluice.engine.replay.planning.active_producers import has_new_writes, live_writers
 from sluice.plan.replay.ledger_key import RUN_PREFIX
-from sluice.plan.replay.planning.active_producers import warn_of_unnoticed_producer
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 YEARS, WEEK, SECONDS = timedelta(days=4000), timedelta(days=7), timedelta(seconds=3)
@@ -51,7 +50,7 @@ def write_as_replay(world: World) -> None:
     world.kafka.commit(transaction)
 
 
-async def find_writers(world: World, now: datetime = NOW) -> replay_writers.LiveWriters:
+async def find_writers(world: World, now: datetime = NOW) -> tuple[str, ...]:
     admin = await world.admin()
     return await live_writers(admin, (await admin.describe_topics())["orders"], now)
 
@@ -67,7 +66,7 @@ def orders(monkeypatch: pytest.MonkeyPatch) -> World:
 
 
 async def found(orders: World, now: datetime = NOW) -> str:
-    return "; ".join((await find_writers(orders, now)).live)
+    return "; ".join(await find_writers(orders, now))
 
 
 async def test_a_producer_of_old_times_that_writes_every_few_seconds_is_live(orders: World) -> None:
@@ -78,9 +77,7 @@ async def test_a_producer_of_old_times_that_writes_every_few_seconds_is_live(ord
 
 async def test_a_producer_that_once_wrote_a_time_in_the_future_is_not_live_for_ever(orders: World) -> None:
     write(orders, 7, NOW + WEEK)
-    seen = await find_writers(orders)
-    assert seen.live == ()
-    assert seen.warning == warn_of_unnoticed_producer(7, "orders", 0, seconds=10)
+    assert await find_writers(orders) == ()
 
 
 async def test_where_records_have_the_present_time_it_tells_who_wrote_and_when(orders: World) -> None:
@@ -101,14 +98,14 @@ async def test_a_present_time_among_others_does_not_say_when_it_was_written(orde
 
 
 async def test_an_idle_topic_is_looked_at_for_a_second(orders: World) -> None:
-    assert await find_writers(orders) == replay_writers.LiveWriters()
+    assert await find_writers(orders) == ()
     assert orders.pauses.count == 1
 
 
 @pytest.mark.parametrize("behind", [timedelta(minutes=6), timedelta(hours=3), YEARS])
-async def test_a_producer_that_may_be_behind_is_watched_for_ten_seconds_and_named(orders: World, behind) -> None:
+async def test_a_producer_that_may_be_behind_is_watched_for_ten_seconds(orders: World, behind) -> None:
     write(orders, 7, NOW - behind)
-    assert (await find_writers(orders)).warning == warn_of_unnoticed_producer(7, "orders", 0, seconds=10)
+    assert await find_writers(orders) == ()
     assert orders.pauses.count == 10
 
 

@@ -11,8 +11,10 @@ from sluice.engine.replay.identity import run_name_of
 from sluice.engine.replay.planning import frozen_plan
 from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.planning.redrive import warn_of_sending_elsewhere
-from sluice.plan.replay.planning.redrive_start_offsets import warn_of_unroutable_before_start
+from sluice.plan.replay.planning.waiting_range import warn_of_left_out_dead_letters
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.warnings.warning_codes import WarningCode
@@ -57,11 +59,13 @@ class RedrivingTeam:
         first = self.world.job.status["plan"]["partitions"][0]
         return first["start"], first["end"]
 
-    async def send(self, position, **counts):
-        """Its worker comes so far, and then the ReplayJob is deleted."""
+    async def send(self, position, handled=None, **counts):
+        """Its worker comes so far, and then the ReplayJob is deleted. ``handled`` are the offsets that it records."""
         run = run_name_of(self.world.context.index.resource(self._key))
         self.world.traces.positions_of(run)[DLQ] = CommittedPosition(
-            offset=position, counts=Counts(**{"records": 1, **counts})
+            offset=position,
+            counts=Counts(**{"records": 1, **counts}),
+            handled=None if handled is None else HandledOffsets(position, OffsetRanges.parse(handled)),
         )
         await self.world.job.reconcile(2)
         await delete(self.world)
@@ -90,7 +94,7 @@ async def test_each_week_sends_only_the_new_dead_letters(team):
     await team.send(15)
     assert await team.start("week-3") == (15, 15)
     assert team.world.job.phase == "Completed"
-    assert "earlier Redrives have already read all dead letters" in message(team.world)
+    assert "all dead letters were already sent or given up" in message(team.world)
     assert all(f"ReplayJob ns/week-{n}, which sent 1 record to target" in message(team.world) for n in (1, 2))
 
 
@@ -101,12 +105,14 @@ async def test_a_trial_to_another_topic_says_that_it_uses_the_dead_letters_up(te
     assert warn_of_sending_elsewhere({"orders": "target"}) in team.warnings
 
 
-async def test_earliest_sends_all_again_and_says_how_not_to(team):
+async def test_earliest_sends_all_again_only_if_that_is_accepted(team):
     await team.start("week-1", {})
     await team.send(12)
     team.grow_to(15)
-    assert await team.start("all", {}) == (0, 15)
-    assert WarningCode.WAITING_ADVISED in team.codes
+    assert await team.start("rest", {}, dryRun=True) == (12, 15)
+    assert warn_of_left_out_dead_letters(12) in team.warnings
+    assert await team.start("all", {}, accept=["CopiedBefore"]) == (0, 15)
+    assert WarningCode.COPIED_BEFORE in team.codes
     await team.send(15)
     team.grow_to(16)
     assert await team.start("week-2") == (15, 16)
@@ -115,11 +121,11 @@ async def test_earliest_sends_all_again_and_says_how_not_to(team):
 @pytest.mark.parametrize(
     ("chosen", "counts", "start"),
     [
-        ({}, {"exhausted": 2, "invalid": 1, "unresolvable": 1}, 12),
-        ({}, {"filtered": 1}, 0),
-        ({}, {"unroutable": 12, "records": 0}, 0),
-        ({"from": {"offset": 4}}, {}, 0),
-        ({"to": {"time": "2026-11-01T00:00:00Z"}}, {}, 0),
+        ({}, {"exhausted": 2, "handled": "0-6,9-11"}, 7),
+        ({}, {"filtered": 1, "handled": "1-11"}, 0),
+        ({}, {"unroutable": 12, "records": 0, "handled": ""}, 0),
+        ({"from": {"offset": 4}}, {"handled": "4-11"}, 0),
+        ({"to": {"time": "2026-11-01T00:00:00Z"}}, {"records": 0, "handled": ""}, 0),
     ],
     ids=["can't be sent", "selection", "wrong format", "gap", "time"],
 )
@@ -130,15 +136,22 @@ async def test_what_an_earlier_redrive_may_have_passed_over_still_waits(team, ch
     assert await team.start("later") == (start, 15)
 
 
-async def test_unroutable_dead_letters_wait_only_for_a_redrive_that_cant_send_another_one_twice(team):
+@pytest.mark.parametrize("origins", [("orders",), ("orders", "payments"), ("payments",)])
+async def test_unroutable_dead_letters_wait_for_every_redrive(team, origins):
     await team.start("week-1")
-    await team.send(12, unroutable=2)
+    await team.send(12, "0-9", unroutable=2)
     team.grow_to(15)
-    assert await team.start("same", dryRun=True) == (12, 15)
-    assert warn_of_unroutable_before_start("ns/week-1") in team.warnings
-    assert await team.start("wider", origins=("orders", "payments"), dryRun=True) == (12, 15)
-    assert warn_of_unroutable_before_start("ns/week-1") in team.warnings
-    assert await team.start("other", origins=("payments",), dryRun=True) == (0, 15)
+    assert await team.start("later", origins=origins) == (10, 15)
+
+
+async def test_a_redrive_is_refused_if_an_earlier_release_may_have_sent_its_dead_letters_unrecorded(team):
+    await team.start("earlier", select={"key": {"exact": ["a"]}})
+    await team.send(12, filtered=3)
+    team.create("all")
+    await team.world.job.reconcile(2)
+    assert team.world.job.phase == "Refused"
+    assert "spec.accept: [CopiedBefore]" in message(team.world)
+    assert await team.start("others", select={"key": {"exact": ["b"]}}) == (0, 12)
 
 
 async def test_a_gap_closes_whichever_side_was_sent_first(team):
@@ -155,7 +168,7 @@ async def test_dead_letters_that_retention_deleted_unsent_are_told(team):
     team.grow_to(20)
     team.world.kafka.delete_records("source", 0, 14)
     assert await team.start("week-2") == (14, 20)
-    assert WarningCode.START_DELETED in team.codes
+    assert WarningCode.DELETED_START_SKIPPED in team.codes
 
 
 async def test_all_dead_letters_of_a_topic_that_was_created_again_are_waiting(team):

@@ -20,7 +20,7 @@ from sluice.plan.replay.planning.changed_spec import (
     warn_of_continuation,
     warn_of_continuation_after_skips,
 )
-from sluice.plan.replay.planning.duplicate_warnings import RepeatFinder, find_repeats, is_new_rival
+from sluice.plan.replay.planning.duplicate_warnings import RepeatFinder, is_new_rival
 from sluice.plan.replay.planning.earlier_replays import (
     CopiedRange,
     EarlierReplay,
@@ -392,16 +392,6 @@ def test_a_replay_with_a_filter_is_not_said_to_copy_all_of_its_offsets(positions
 def test_a_replay_with_a_filter_repeats_only_the_records_that_it_selects() -> None:
     (text,) = warnings(spec(select=AMOUNT), plan((0, 100)), [other("rf")])
     assert text.endswith(", including any records that this replay selects: this replay copies them again")
-
-
-def test_repeats_are_found_among_warnings() -> None:
-    planned = plan((50, 200), (0, 100))
-    repeats = RepeatFinder(spec(), planned)
-    repeats.add(other("rf", copied={}, ended=False))
-    repeats.add_unreadable("shop/later/key")
-    certain, unreadable = repeats.warnings()
-    warned = with_warnings(planned, [warn_of_continuation(1, 2), certain, unreadable])
-    assert find_repeats(warned) == [certain.text, unreadable.text]
 
 
 @pytest.mark.parametrize(
