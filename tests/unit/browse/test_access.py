@@ -14,7 +14,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.browse import credentials
-from sluice.browse.cluster_and_topic_lookup import require_same_kafka
+from sluice.browse.cluster_and_topic_lookup import locate_cluster_for_user, require_same_kafka
 from sluice.browse.session import BrowseError, NoRouteError, NoUserError
 from sluice.browse.user_secret_access import (
     KafkaAction,
@@ -71,6 +71,17 @@ async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> N
         await locate_cluster(kube, "shop", None)
     with pytest.raises(BrowseError, match="topic same is in"):
         await locate_topic(kube, "shop", "same", None)
+
+
+async def test_among_several_clusters_that_of_the_named_user_is_chosen(kube: Any) -> None:
+    kube.add_user("reader", "Read")
+    kube.add("Topic", "shop/a", topicName="same")
+    kube.add("Topic", "shop/b", "other", topicName="same")
+
+    assert await locate_cluster_for_user(kube, "shop", None, "reader") == DEMO
+    assert (await locate_topic(kube, "shop", "same", None, user="reader")).cluster == DEMO
+    assert (await locate_topic(kube, "shop", "undeclared", None, user="reader")).cluster == DEMO
+    assert (await locate_topic(kube, "shop", "b", None, user="reader")).cluster.name == "other"
 
 
 @pytest.mark.parametrize("forbidden", [set(), {"MessagingCluster"}])

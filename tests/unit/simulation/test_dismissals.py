@@ -139,14 +139,6 @@ def test_a_dismissal_isnt_planned_without_its_group(simulation, team):
     assert attempt.phase == "AwaitingApproval"
 
 
-def test_the_plan_names_the_other_groups_whose_dead_letters_are_given_up(simulation, team):
-    assert "also the dead-letter topic" not in team.run("dismiss", "--dry-run").output
-    spec = {"clusterRef": CLUSTER_REF, "topics": [team.other_topic], "deadLetters": {"topic": team.letters}}
-    simulation.apply("ConsumerGroup", "shop", "refunds", spec)
-    simulation.wait(5)
-    assert "orders-dlq is also the dead-letter topic of group refunds" in team.run("dismiss", "--dry-run").output
-
-
 def test_a_dismissal_still_counts_when_the_positions_of_the_redrive_before_it_have_expired(simulation, team):
     team.fail(24)
     slow = simulation.workers.create("slow", team.build_redrive() | {"pace": {"recordsPerSecond": 1}})

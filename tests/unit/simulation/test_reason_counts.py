@@ -9,7 +9,7 @@ from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from harness.simulation.subjects.letters.mornings import Team
 from harness.simulation.subjects.replays.workers import ReplayWorkers
-from sluice.engine.group import dead_letter_reason_counts
+from sluice.engine.runtime import dead_letter_headers
 
 
 @pytest.fixture
@@ -33,9 +33,9 @@ def run(simulation, verb, *flags):
     return result.stdout
 
 
-def write(simulation, partition, *reasons):
+def write(simulation, partition, *reasons, transaction=None):
     records = [NewRecord("k", "v", (("kafka_dlt-exception-fqcn", reason.encode()),)) for reason in reasons]
-    simulation.kafka.produce("orders-dlq", partition, *records)
+    simulation.kafka.produce("orders-dlq", partition, *records, transaction=transaction)
 
 
 def read_reasons(simulation):
@@ -44,7 +44,7 @@ def read_reasons(simulation):
 
 
 def test_the_numbers_cover_all_waiting_dead_letters_and_no_others(simulation, team, monkeypatch):
-    monkeypatch.setattr(dead_letter_reason_counts, "_FETCH_BYTES", 1)
+    monkeypatch.setattr(dead_letter_headers, "_FETCH_BYTES", 1)
     for _ in range(3):
         write(simulation, 0, *["NoStock"] * 50, "Garbage")
     write(simulation, 1, "BadCard", "Garbage")
@@ -53,14 +53,27 @@ def test_the_numbers_cover_all_waiting_dead_letters_and_no_others(simulation, te
     assert read_reasons(simulation) == ["150  NoStock", "2  Garbage"]
 
 
+def test_markers_and_aborted_records_dont_count(simulation, team):
+    kafka = simulation.kafka
+    for reason, end in (("Boom", kafka.commit), ("Undone", kafka.abort), ("Boom", kafka.commit)):
+        transaction = kafka.begin("billing")
+        write(simulation, 0, reason, transaction=transaction)
+        end(transaction)
+
+    shown = run(simulation, "show")
+
+    assert "Dead letters:  2 records are waiting in orders-dlq (2 of them arrived in the last hour)" in shown
+    assert read_reasons(simulation) == ["2  Boom"]
+
+
 def test_rare_reasons_are_counted_together(simulation, team):
     write(simulation, 0, *"AAbcdefg")
     assert read_reasons(simulation) == ["2  A", "1  b", "1  c", "1  d", "1  e", "2  (other reasons)"]
 
 
-@pytest.mark.parametrize("limit", ["MOST_COUNTED", "_MOST_FETCHES", "_MOST_PASSED"])
+@pytest.mark.parametrize("limit", ["MOST_READ", "_MOST_FETCHES", "_MOST_PASSED"])
 def test_without_reading_every_dead_letter_there_are_no_numbers(simulation, team, monkeypatch, limit):
-    monkeypatch.setattr(dead_letter_reason_counts, limit, 1)
+    monkeypatch.setattr(dead_letter_headers, limit, 1)
     write(simulation, 0, "NoStock", "NoStock")
     write(simulation, 1, "BadCard")
     assert read_reasons(simulation) == ["NoStock", "BadCard"]
@@ -71,5 +84,5 @@ def test_a_namespace_that_may_not_see_the_reasons_gets_no_numbers_for_them_eithe
     other.apply_group("orders")
     other.fail(2)
     shown = other.run("show").stdout
-    assert "2 records are waiting" in shown
+    assert "up to 2 records are waiting" in shown
     assert "NoStock" not in shown

@@ -9,6 +9,7 @@ from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from harness.simulation.subjects.replays.episodes import KEEP
 from sluice.api.objects import Key
 
+_DAY_MS = 86_400_000
 _LIMITS = {"maxRecords": 3, "maxSeconds": 7200, "maxPerHour": 2}
 _SHARE_SETTINGS = {
     "none": ({}, {}),
@@ -69,6 +70,26 @@ class FailingGroups(Subject):
         if (status := simulation.get_status(key).get("deadLetters", {})).get("reasons") != ["shop.NoStock"]:
             simulation.violate("a group shows why its records have failed", status)
         simulation.delete(key)
+        self._fail_on_old_record(f"{name}-archive", kind)
+
+    def _fail_on_old_record(self, name, kind):
+        """The group's topic keeps records for a month, and the Topic of its dead letters sets no retention."""
+        simulation, letters = self.simulation, f"{name}-dlq"
+        kafka = simulation.kafka
+        kafka.create_topic(name, 1, {"retention.ms": str(30 * _DAY_MS)})
+        keys = Key("Topic", CLUSTER.namespace, letters), Key("ConsumerGroup", CLUSTER.namespace, name)
+        simulation.apply(*keys[0], {"clusterRef": CLUSTER_REF})
+        watched = {"topic": letters, "format": KINDS[kind]}
+        simulation.apply(*keys[1], {"clusterRef": CLUSTER_REF, "topics": [name], "deadLetters": watched})
+        simulation.wait(20)
+        now_ms = int(simulation.now * 1000)
+        (record,) = kafka.produce(name, 0, NewRecord(b"key", b"value", (), now_ms - 29 * _DAY_MS))
+        (letter,) = kafka.produce(letters, 0, NewRecord(*write_dead_letter(kind, name, 0, record)))
+        retention_ms = int(kafka.topics[letters].setting("retention.ms"))
+        if letter.timestamp + retention_ms < now_ms + 7 * _DAY_MS:
+            simulation.violate("the dead letter of an old record lasts for a week", f"{kind}: {retention_ms}")
+        for key in keys:
+            simulation.delete(key)
 
     def _check_limits(self, key, exceeded):
         condition = self.simulation.get_condition(key, "DeadLettersWithinLimit")

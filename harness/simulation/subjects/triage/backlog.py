@@ -43,11 +43,15 @@ class Backlog(Subject):
         kafka = self._sites.primary.kafka
         for number in itertools.islice(self._numbers, count):
             chance = random.Random(f"letter {self.simulation.seed} {number}")  # noqa: S311 - it has to be repeatable
-            origin = chance.choice(self.book.groups).origin
+            failed = chance.choice(self.book.groups)
+            origin = failed.origin
             facts = {"value": b"%d" % number, "key": chance.choice(KEYS), "cause": chance.choice(CAUSES)}
             partition = chance.randrange(PARTITIONS)
             (record,) = kafka.produce(origin, partition, NewRecord(facts["key"], facts["value"]))
             key, value, headers, _ = write_dead_letter("Spring", origin, partition, record, facts["cause"])
+            if self._sites.has_names:
+                headers = (*headers, ("kafka_dlt-original-consumer-group", failed.name.encode()))
+            facts["owners"] = self._sites.list_owners(failed)
             # Each has a second of its own, so that the age shows which one is the oldest.
             timestamp = int(self.simulation.now - 1000 + number) * 1000
             (letter,) = kafka.produce(LETTERS, partition, NewRecord(key, value, headers, timestamp))
@@ -119,7 +123,7 @@ class Backlog(Subject):
     def read_count(self, group):
         """Check the output of ``group show``, and return its number of waiting dead letters."""
         shown = self._sites.run_for_group("show", group).output
-        found = re.search(r"^Dead letters: +(\d+) records? \w+ waiting", shown, re.MULTILINE)
+        found = re.search(r"^Dead letters: +(?:up to )?(\d+) records? \w+ waiting", shown, re.MULTILINE)
         if not found:
             self.simulation.violate(_COUNTED, shown)
         count = int(found[1]) if found else 0

@@ -28,6 +28,7 @@ class Letter:
     """A dead letter. Its value is its number.
 
     Attributes:
+        owners: the groups that may send it or give it up.
         standings: a `Standing` for each group.
         settled_at: for each group, when the request that settled it had ended.
         copies: the number of times that it has come back in the current Kafka cluster.
@@ -37,6 +38,7 @@ class Letter:
     value: bytes
     key: bytes
     origin: str
+    owners: list
     cause: str
     partition: int
     offset: int
@@ -82,21 +84,34 @@ class Book:
         return [letter for letter in self.letters if letter.may_wait_for(group)]
 
     def note_sent(self, sent, now):
-        """Only these dead letters of a Redrive stop waiting, and they do so for all groups."""
+        """Only these dead letters of a Redrive stop waiting for their groups. Other groups may still count them."""
         for letter in sent:
             for group in self.groups:
+                if group in letter.owners:
+                    letter.settle(group, now)
+                else:
+                    letter.doubt(group)
+
+    def note_passed(self, group, letters, now, *, is_certain):
+        """A group no longer counts the dead letters of other groups that its Redrive has read."""
+        for letter in letters:
+            if group in letter.owners:
+                continue
+            if is_certain:
                 letter.settle(group, now)
+            else:
+                letter.doubt(group)
 
     def note_dismissal(self, group, chosen, now, *, is_certain):
-        """A dismissal gives up those ``chosen`` dead letters that wait for its group, and does so for all groups."""
+        """A dismissal gives up those ``chosen`` dead letters that wait for its group, but none of another group."""
+        self.note_passed(group, chosen, now, is_certain=is_certain)
         for letter in chosen:
-            if not letter.may_wait_for(group):
+            if group not in letter.owners or not letter.may_wait_for(group):
                 continue
-            has_waited = letter.standings[group] is Standing.WAITS
             letter.is_given_up = True
             letter.past.append("given up")
             for other in self.groups:
-                if is_certain and (has_waited or other.origin == group.origin):
+                if is_certain and other in letter.owners:
                     letter.settle(other, now)
                 else:
                     letter.doubt(other)
@@ -105,7 +120,7 @@ class Book:
         """Another Kafka cluster has taken over. It has these ``offsets`` and ``copies``, by a dead letter's value.
 
         In each partition, the dead letters that were settled before the restore point stay so, up to the first one
-        that wasn't. A dead letter whose copy is lost has to wait again.
+        that wasn't, unless only headers separate the groups. A dead letter whose copy is lost has to wait again.
         """
         self.letters = [letter for letter in self.letters if letter.value in offsets]
         for letter in self.letters:
@@ -114,6 +129,8 @@ class Book:
             letter.past.append(way)
         for group in self.groups:
             interrupted = set()
+            if any(letter.origin == group.origin and group not in letter.owners for letter in self.letters):
+                interrupted = {letter.partition for letter in self.letters}
             for letter in self.letters:
                 is_early = letter.settled_at.get(group, math.inf) < point_time - _POINT_SECONDS
                 if letter.may_wait_for(group) or not is_early:
@@ -127,7 +144,7 @@ def _find_standing_after_recovery(letter, group, *, is_early):
     standing = letter.standings[group]
     if standing is Standing.WAITS:
         return standing
-    if letter.origin != group.origin:
+    if group not in letter.owners:
         return Standing.UNKNOWN
     if not letter.copies and not letter.is_given_up:
         return Standing.WAITS

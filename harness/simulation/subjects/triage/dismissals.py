@@ -34,6 +34,8 @@ class Dismissals(Subject):
         simulation = self.simulation
         group = self._sites.groups[group]
         flags, chosen = self._choose(group, which)
+        if "--only" not in flags:
+            flags += [f"--accept={risk}" for risk in self._sites.list_accepted()]
         name = next(self._names)
         if trouble is None:
             _, attempt = troubles.run_command(simulation, name, "group", "dismiss", group.name, *flags)

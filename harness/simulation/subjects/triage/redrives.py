@@ -38,7 +38,7 @@ def _is_worth_trying(redrives, group, select="all", span="waiting", trouble=None
     group = redrives._sites.groups[group]
     _, letters = redrives._choose_range(span)
     _, is_selected = _SELECTIONS[select]
-    own = [letter for letter in letters if letter.origin == group.origin and is_selected(letter)]
+    own = [letter for letter in letters if group in letter.owners and is_selected(letter)]
     return trouble is None or any(letter.may_wait_for(group) for letter in own)
 
 
@@ -50,7 +50,7 @@ class BacklogRedrives(Subject):
         self._backlog = self.simulation.backlog
         self._book = self._backlog.book
         self._names = troubles.name_jobs("redrive")
-        self._has_strays = len({group.origin for group in self._book.groups}) > 1
+        self._has_strays = len(self._book.groups) > 1 and not self._sites.list_accepted()
 
     @action(
         8,
@@ -75,21 +75,20 @@ class BacklogRedrives(Subject):
         }
         if selection:
             spec["select"] = selection
-        if self._has_strays:
-            spec["redrive"]["onUnroutable"] = "Skip"
         if trouble in troubles.SLOW_TROUBLES:
             spec["pace"] = {"recordsPerSecond": 1}
         if trouble == "deadline":
             spec["activeDeadlineSeconds"] = 3
         sends_again = not span.startswith("waiting") and self.simulation.seed % 2 == 1
-        if sends_again:
-            spec["accept"] = ["CopiedBefore"]
+        if accepted := [*self._sites.list_accepted(), *(["CopiedBefore"] if sends_again else [])]:
+            spec["accept"] = accepted
         attempt = self._apply(spec, trouble)
         if attempt.phase == "Refused" and troubles.must_accept_waiting_again(self.simulation, attempt.message):
-            attempt = self._apply(spec | {"accept": ["WaitingAgain"]}, trouble)
+            attempt = self._apply(spec | {"accept": [*accepted, "WaitingAgain"]}, trouble)
         chosen = [letter for letter in letters if is_selected(letter)]
         has_settled = any(not letter.may_wait_for(group) for letter in chosen)
         self._judge(group, chosen, attempt, sends_again=sends_again)
+        self._book.note_passed(group, letters, self.simulation.now, is_certain=attempt.phase == "Completed")
         leaves_out = has_settled and not sends_again and not span.startswith("waiting")
         if leaves_out and attempt.phase == "Completed" and "CopiedBefore" not in attempt.message:
             self.simulation.violate("a Redrive says how to send the dead letters that it leaves out", attempt.message)
@@ -107,11 +106,13 @@ class BacklogRedrives(Subject):
         group = self._sites.groups[group]
         counted = self._backlog.read_count(group)
         markers = self._backlog.count_markers(group)
-        flags = ["--accept-reordering", *(["--skip-unroutable"] if self._has_strays else [])]
+        flags = ["--accept-reordering", *(f"--accept={risk}" for risk in self._sites.list_accepted())]
         result, attempt = troubles.run_command(
             self.simulation, next(self._names), "group", "redrive", group.name, *flags
         )
         sent = self._judge(group, self._book.letters, attempt, sends_again=False)
+        is_complete = not attempt or attempt.phase == "Completed"
+        self._book.note_passed(group, self._book.letters, self.simulation.now, is_certain=is_complete)
         if attempt and troubles.is_too_scattered(self.simulation, attempt):
             self.send_all(group=group.name, then=0)
             return
@@ -162,7 +163,7 @@ class BacklogRedrives(Subject):
         status = attempt.status if attempt else {}
         words = attempt.words if attempt else "no Redrive was created"
         is_complete = not attempt or attempt.phase == "Completed"
-        own = [letter for letter in chosen if letter.origin == group.origin]
+        own = [letter for letter in chosen if group in letter.owners]
         if len(set(sent)) < len(sent) or not set(sent) <= set(own):
             violate(_ALL_WAITING, f"{sent}, of {own}: {words}")
         due = [letter for letter in own if letter.standings[group] is Standing.WAITS or sends_again]
@@ -172,8 +173,8 @@ class BacklogRedrives(Subject):
             self._check_none_is_settled(group, sent, status, words)
         elif any(not letter.may_wait_for(group) for letter in sent) and not list_warned(status, "CopiedBefore"):
             violate(_UNANNOUNCED, f"{sent}: {words}")
-        if sent and bool(list_warned(status, "SharedDeadLetters")) != (len(self._book.groups) > 1):
-            violate("a Redrive warns if another group has the same dead-letter topic", words)
+        if sent and bool(list_warned(status, "SharedDeadLetters")) != bool(self._sites.list_accepted()):
+            violate("SharedDeadLetters applies exactly if a dead letter may be another group's", words)
         for letter in sent:
             letter.past.append("sent by a filter" if attempt and "select" in attempt.spec else "sent")
         self._book.note_sent(sent, self.simulation.now)

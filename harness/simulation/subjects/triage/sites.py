@@ -40,6 +40,7 @@ class TriageSites(Sites):
 
     Attributes:
         groups: each `Group` by its name.
+        has_names: whether the dead letters' headers name the group that has failed.
         has_little_room: whether a few ranges of handled offsets already exceed what a worker can record.
     """
 
@@ -51,6 +52,7 @@ class TriageSites(Sites):
         super().prepare()
         neighbours = _NEIGHBOURS[self.simulation.seed % len(_NEIGHBOURS)]
         self.groups = {group.name: group for group in (BILLING, *neighbours)}
+        self.has_names = self.simulation.seed % 4 >= 2
         self.has_little_room = self.simulation.seed % 5 == 0
         if self.has_little_room:
             self.simulation.keep(patch("sluice.plan.replay.position.handled_offsets.MOST_BYTES", 8))
@@ -60,6 +62,14 @@ class TriageSites(Sites):
         for partition in range(PARTITIONS):
             kafka.produce(LETTERS, partition, *[NewRecord(None, b"expired")] * _EXPIRED)
             kafka.delete_records(LETTERS, partition, _EXPIRED)
+
+    def list_owners(self, failed):
+        """The groups to which a dead letter of the group ``failed`` may belong, by its headers."""
+        return [failed] if self.has_names else [one for one in self.groups.values() if one.origin == failed.origin]
+
+    def list_accepted(self):
+        """The risks that a team has to accept to take all its dead letters."""
+        return ["SharedDeadLetters"] if len(self.list_owners(BILLING)) > 1 else []
 
     def begin(self):
         super().begin()

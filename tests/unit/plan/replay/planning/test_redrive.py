@@ -8,6 +8,7 @@ import pytest
 from pydantic import ValidationError
 
 from sluice.api.replay import ReplayJobSpec
+from sluice.plan.replay.confirmations import hash_confirmations
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import PlanResult, plan_replay
 from sluice.plan.replay.planning.plan_input import PlanInput, TargetTopic
@@ -132,3 +133,15 @@ def test_a_topic_of_kafkas_or_sluices_own_is_no_source_where_admission_was_not_a
     for source in ("__consumer_offsets", "sluice-replay-audit"):
         planned = plan_replay(spec(source={"topic": source}), [make_input(KEPT)], NOW)
         assert f"{source} is an internal topic" in str(planned.refusal)
+
+
+@pytest.mark.parametrize("stored", [{}, {"provenance": "None"}])
+def test_a_redrive_is_the_same_whether_or_not_it_asks_for_provenance_headers(stored: dict[str, str]) -> None:
+    written = redrive().manifest()
+    without = {name: value for name, value in written.items() if name != "provenance"} | stored
+
+    parsed = ReplayJobSpec.model_validate(without)
+
+    assert parsed.provenance.value == written["provenance"] == "Headers"
+    assert ledger_key("ns", "job", parsed) == ledger_key("ns", "job", redrive())
+    assert hash_confirmations(parsed) == hash_confirmations(redrive())
