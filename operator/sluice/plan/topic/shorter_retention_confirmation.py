@@ -52,7 +52,7 @@ def shortened_limits(
     before, after = _before_and_after(changes, current)
     policies = _policies(after.get(CLEANUP_POLICY))
     age, size = (
-        _limit(after.get(key)) if "delete" in policies else math.inf for key in (RETENTION_MS, RETENTION_BYTES)
+        parse_limit(after.get(key)) if "delete" in policies else math.inf for key in (RETENTION_MS, RETENTION_BYTES)
     )
     return RetentionCuts(
         refused=tuple(refused),
@@ -113,7 +113,7 @@ def find_lowered_lag(changes: Mapping[str, str | None], current: Mapping[str, Co
     """Old and new ``min.compaction.lag.ms``, if the changes lower it on a compacted topic. A default counts as 0."""
     if MIN_LAG not in changes.keys() & current.keys() or not is_compacted(current):
         return None
-    old, new = _limit(current[MIN_LAG].value), _limit(changes[MIN_LAG])
+    old, new = parse_limit(current[MIN_LAG].value), parse_limit(changes[MIN_LAG])
     return (int(old), int(new)) if new < old < math.inf else None
 
 
@@ -161,10 +161,10 @@ def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, 
         return True
     old, new = _policies(before.get(CLEANUP_POLICY)), _policies(after.get(CLEANUP_POLICY))
     if key == CLEANUP_POLICY:
-        limited = any(_limit(after.get(limit)) < math.inf for limit in (RETENTION_MS, RETENTION_BYTES))
+        limited = any(parse_limit(after.get(limit)) < math.inf for limit in (RETENTION_MS, RETENTION_BYTES))
         return "compact" in new - old or ("delete" in new - old and limited)
     # Kafka applies retention.ms and retention.bytes only to topics whose cleanup.policy includes `delete`.
-    return "delete" in old | new and _limit(after[key]) < _limit(before[key])
+    return "delete" in old | new and parse_limit(after[key]) < parse_limit(before[key])
 
 
 def _policies(value: str | None) -> set[str]:
@@ -172,7 +172,7 @@ def _policies(value: str | None) -> set[str]:
     return {"delete"} if value is None else policies_in(value)
 
 
-def _limit(value: str | None) -> float:
+def parse_limit(value: str | None) -> float:
     """Up to how many milliseconds or bytes are kept; none if that isn't known. Kafka refuses what is no number."""
     try:
         number = int(value or "")

@@ -475,6 +475,23 @@ async def test_several_topics_are_read_whether_they_are_live_or_not(world, archi
     assert {(place.topic_id, w.end) for place, w in read_grant(world).windows.items()} == {(gone, 30), (live, 80)}
 
 
+async def test_a_gap_after_the_end_time_refuses_a_replay_of_several_topics(world, archive):
+    await archive_deleted(archive)
+    await make_gap(world, archive)
+    add_targets(world, "second")
+    keep_all(world.kafka, "second")
+    source = {
+        "topics": [{"topic": "gone"}, {"topic": "source"}],
+        "archive": ARCHIVE,
+        "range": {"to": days_ago(99, -120)},
+    }
+    target = {"topics": [{"source": "gone", "topic": "second"}, {"source": "source", "topic": "target"}]}
+
+    message = await refuse(world, clusterRef=OWN, source=source, target=target)
+
+    assert "30 to 39 in partition 1" in message
+
+
 async def test_a_deleted_topic_is_copied_to_another_cluster(world, archive):
     await archive_deleted(archive)
     there = add_traced_kafka(world, "other:9092", cluster_id="other")
