@@ -45,7 +45,8 @@ def test_group_rewind_leads_from_the_question_over_the_approval_to_the_stop():
             kafka.produce("orders", number, *[b"order"] * 40)
         kafka.join("billing", "orders", "reader")
         kafka.commit("billing", {("orders", 0): 5, ("orders", 2): 37}, member="reader")
-        flags = ["billing", "--topic=orders:2", "--to=38", "--name=skip", "--cluster=kafka/demo", "-n", "shop"]
+        flags = ["billing", "--topic=orders:2", "--to=38", "--only-forward", "--name=skip"]
+        flags += ["--cluster=kafka/demo", "-n", "shop"]
 
         asked = simulation.command("group", "rewind", *flags)
         assert (asked.exit_code, "would skip the record at orders/2:37" in asked.output) == (1, True)

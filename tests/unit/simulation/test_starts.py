@@ -36,7 +36,7 @@ def test_rewinds_and_start_positions_warn_of_deleted_and_undated_records_in_the_
 
 def test_a_rewind_names_the_partitions_in_which_the_group_has_never_committed():
     with story("starts", 1) as simulation:
-        simulation.rewinds.rewind(to="Earliest", scope="one topic", commits="not everywhere")
+        simulation.rewinds.rewind(to="Latest", scope="one topic", commits="not everywhere")
         missed = (
             "no committed offset in events-1, events-2, and the Rewind doesn't set one, so it may never read up to 6 "
             "records there"

@@ -106,4 +106,5 @@ def warn_of_older_records(place: TopicPartition, start: int, older: OlderRecords
         f"{format_count(older.until - start, 'offset')} that include older records. To avoid that, rewind this "
         f"partition to offset {older.until}, which skips all of those offsets"
         + (f", although at least {on_time} dated at or after the requested time" if older.on_time else "")
+        + ". If the group is before that offset, set spec.rewind.onlyForward"
     )

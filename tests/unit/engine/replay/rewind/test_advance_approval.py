@@ -178,7 +178,7 @@ async def test_after_an_approval_has_ended_the_same_targets_can_be_approved_agai
 async def test_the_hash_that_an_approver_has_read_does_not_fit_a_replacement_that_waits_longer(world: World) -> None:
     read = await request(world)
     world.now += timedelta(minutes=1)
-    world.rewind.apply({"offset": 40}, uid="2", wait=604_800)
+    world.rewind.apply({"offset": 40}, uid="2", accept=BOTH_WAYS, wait=604_800)
     await world.job.reconcile_until("AwaitingApproval")
     assert get_plan(world)["positions"] == read["positions"]
     assert get_plan(world)["hash"] != read["hash"]
