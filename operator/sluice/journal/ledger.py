@@ -65,7 +65,8 @@ _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
 _BESIDE_PLAN: Final = ("expressionRules", "warningCodes", "gaps")
 """Fields of the plan that are stored at the top level of an entry. Release 0.6.0 fails on them inside the plan."""
-_COMPLETED_AT: Final = re.compile(r'\{"state":"completed",.*"maxBatchBytes":\d+,"at":"([^"]+)"')
+_COMPLETED_AT: Final = re.compile(r'\{"at":"([^"]+)".*"state":"completed"')
+"""Finds the time of a completion without parsing the entry, whose keys are sorted."""
 
 
 class LedgerState(StrEnum):

@@ -164,6 +164,7 @@ async def test_one_customer_after_another_is_copied_to_a_compacted_target(world)
 async def test_a_range_by_offsets_may_follow_one_by_time_that_has_read_its_offsets(world, offset, phase):
     add_table(world)
     await copy_part(world, "early", read_to_end=True)
+    world.now += timedelta(minutes=1)
     world.job.apply(source={"topic": "table", "range": {"from": {"offset": offset}}}, target={"topic": "copy"})
 
     await world.job.reconcile(2)
