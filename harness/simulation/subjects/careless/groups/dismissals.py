@@ -5,6 +5,8 @@ from harness.simulation.subjects.careless.groups.requests import ENDS, WAYS, Req
 from harness.simulation.subjects.careless.groups.shop import CAUSES, list_teams
 
 _CHOICES = ("all", "all", "the older half of a partition", "unroutable", *CAUSES)
+_FROM_WAITING = {"from": {"at": "Waiting"}}
+"""A dismissal has no default: it needs this start, or positions."""
 
 
 def _has_waiting(dismissals, group, which, **_):
@@ -39,11 +41,11 @@ class CarelessDismissals(Subject):
         """The dead letters that the person means, and the fields of ``source`` and the flags that say so."""
         waiting = self.simulation.letters.list_waiting(team)
         if which == "all" or not waiting:
-            return waiting, {}, ()
+            return waiting, {"range": _FROM_WAITING}, ()
         if which == "the older half of a partition":
             neighbours = [letter for letter in waiting if letter.partition == waiting[0].partition]
             *_, last = meant = neighbours[: len(neighbours) // 2 + 1]
-            bounds = {"to": {"offset": last.record.offset + 1}, "partitions": [last.partition]}
+            bounds = _FROM_WAITING | {"to": {"offset": last.record.offset + 1}, "partitions": [last.partition]}
             return meant, {"range": bounds}, ("--through", last.position)
         meant = [letter for letter in waiting if (letter.cause or "unroutable") == which]
         positions = [{"partition": letter.partition, "offset": letter.record.offset} for letter in meant]

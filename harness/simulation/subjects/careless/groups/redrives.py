@@ -5,7 +5,7 @@ from collections import defaultdict
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.careless.groups.applications import OUTAGE
-from harness.simulation.subjects.careless.groups.requests import ENDS, WAYS, Request
+from harness.simulation.subjects.careless.groups.requests import ENDS, UNEVIDENT_REORDERING, WAYS, Request
 from harness.simulation.subjects.careless.groups.shop import CAUSES, CUSTOMERS, list_teams
 from harness.simulation.subjects.careless.refusals import RETENTION_CHECK_SECONDS
 from harness.simulation.subjects.copying.specs import write_time
@@ -25,6 +25,7 @@ _SELECTIONS = {
 }
 """The ``select`` field of each filter, and the records that it means."""
 _DEFAULT_MAX_REPLAYS = 3
+_MOST_RUNS = 20
 _INCOMPLETE = 3
 """The exit code of a command that has left some dead letters waiting."""
 
@@ -74,7 +75,7 @@ class CarelessRedrives(Subject):
             self._send(team, way="command", max_replays=1000)
 
     def _send(self, team, span=None, select=None, way="manifest", causes=frozenset(), max_replays=None):
-        """Redrive, and skip the unroutable dead letters if one stops that; returns the overridden causes."""
+        """Redrive with the exceptions for these ``causes``; returns all causes that had to be overridden."""
         simulation, book, is_new = self.simulation, self.simulation.letters, not causes
         bounds, is_in_range = self._choose_range(team, span)
         selection, is_selected = _SELECTIONS[select]
@@ -86,15 +87,7 @@ class CarelessRedrives(Subject):
         chosen = [letter for letter in book.list_in_topic(team) if is_chosen(letter)]
         own = [letter for letter in chosen if letter.team == team and letter.is_waiting]
         due = [letter for letter in own if letter.cause and letter.replays < (max_replays or _DEFAULT_MAX_REPLAYS)]
-        meanwhile = self._kill_worker if way == "worker" else None
-        ending, causes = simulation.requests.insist(request, causes, meanwhile)
-        if ending.phase == "Failed" and any(self._is_stray(team, one) for one in book.list_in_topic(team)):
-            simulation.tallies["Redrives that an unroutable dead letter stopped"] += 1
-            spec = merge_patch(request.spec, {"redrive": {"onUnroutable": "Skip"}})
-            request = request._replace(spec=spec, command=(*request.command, "--skip-unroutable"))
-            ending, causes = simulation.requests.insist(request, causes)
-        if ending.phase != "Completed":
-            simulation.violate(ENDS, f"{request}: {ending}")
+        ending, causes = self._follow_advice(team, request, causes)
         harms = self._find_harms(team, is_chosen)
         harms["unsent"] = [letter for letter in due if letter.is_waiting]
         simulation.requests.judge(request, ending, causes, harms, is_counted=is_new)
@@ -102,6 +95,26 @@ class CarelessRedrives(Subject):
         if ending.exit_code is not None:
             self._check_exit_code(team, ending, [letter for letter in own if letter.is_waiting])
         return causes
+
+    def _follow_advice(self, team, request, causes):
+        """Redrive again for as long as a failure advises that; returns the last `Ending`, and the overridden causes."""
+        simulation, meanwhile = self.simulation, self._kill_worker if request.way == "worker" else None
+        for _ in range(_MOST_RUNS):
+            ending, causes = simulation.requests.insist(request, causes, meanwhile)
+            if ending.phase != "Failed":
+                break
+            meanwhile, has_unroutable = None, any(not one.cause for one in simulation.letters.list_in_topic(team))
+            if "onUnroutable: Skip" in ending.words and has_unroutable:
+                simulation.tallies["Redrives that an unroutable dead letter stopped"] += 1
+                spec = merge_patch(request.spec, {"redrive": {"onUnroutable": "Skip"}})
+                request = request._replace(spec=spec, command=(*request.command, "--skip-unroutable"))
+            elif "can't record more" in ending.words:
+                simulation.tallies["Redrives that had no room to record more"] += 1
+            else:
+                break
+        if ending.phase != "Completed":
+            simulation.violate(ENDS, f"{request}: {ending}")
+        return ending, causes
 
     def _write_request(self, team, bounds, selection, way, max_replays):
         spec = {
@@ -145,9 +158,6 @@ class CarelessRedrives(Subject):
                 simulation.workers.end_pod(how="kill", then=0)
                 return
 
-    def _is_stray(self, team, letter):
-        return letter.is_waiting and (not letter.cause or letter.team.origin != team.origin)
-
     def _find_harms(self, team, is_chosen):
         """The dead letters that have come back wrongly, by the harm, after Kafka's next retention check."""
         simulation, harms = self.simulation, defaultdict(list)
@@ -156,12 +166,17 @@ class CarelessRedrives(Subject):
             earlier = [
                 one for one in simulation.kafka.find_partition(topic, partition).records() if one.offset < copy.offset
             ]
+            newer = [one for one in earlier if one.key == copy.key and int(one.value) > int(copy.value)]
+            is_evident = any(
+                one.timestamp > copy.timestamp and "sluice-replay-job" not in dict(one.headers) for one in newer
+            )
             facts = {
                 "repeated": len(letter.deliveries) > 1 or letter.is_dismissed,
                 "taken": letter.team != team,
                 "unrequested": not is_chosen(letter),
                 "misrouted": topic != letter.team.origin,
-                "reordered": any(one.key == copy.key and int(one.value) > int(copy.value) for one in earlier),
+                "reordered": is_evident,
+                UNEVIDENT_REORDERING: newer and not is_evident,
             }
             for harm in filter(facts.get, facts):
                 harms[harm].append(letter)

@@ -12,11 +12,13 @@ from harness.simulation.subjects.replays.workers import ENDED
 
 WAYS = ("manifest", "manifest", "command", 2, 4, 7, 11)
 """A number stands for a manifest, and kills the operator after so many writes."""
+UNEVIDENT_REORDERING = "sent after later ones that are copies, or have no later timestamp"
 _PROMISES = {
     "repeated": "no dead letter is delivered twice, or after its dismissal",
     "taken": "one group's request never takes another group's dead letters",
     "unrequested": "a Redrive sends only the dead letters that it selects",
     "misrouted": "a dead letter goes back to its origin",
+    "reordered": "a dead letter follows a producer's newer record of its key only if that was accepted",
     "unsent": "a completed Redrive has sent each waiting dead letter that it selects and may send",
     "expired": ACCOUNTED,
     "skipped": NO_SKIP,
@@ -30,7 +32,7 @@ _HARMS_OF_CAUSE = {
     "ShortRetention": {"expired"},
     "RecordsSkipped": {"skipped"},
     "onlyForward": {"skipped"},
-    "ordering": {"reordered"},
+    "ordering": {"reordered", UNEVIDENT_REORDERING},
 }
 """What a user agrees to by overriding each cause of a refusal."""
 _FLAGS = {"ordering": "--accept-reordering", "onlyForward": "--only-forward"}

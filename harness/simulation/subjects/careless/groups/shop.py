@@ -3,6 +3,7 @@
 import itertools
 import random
 from typing import NamedTuple
+from unittest.mock import patch
 
 from harness.replay_checks.dead_letters import write_dead_letter
 from harness.simulation.kafka import NewRecord, Record
@@ -70,6 +71,7 @@ class Shop(Subject):
         start=(None, None, None, "Latest"),
         client=("librdkafka", "java"),
         speed=("fast", "fast", "slow"),
+        has_little_room=(False, False, False, True),
     )
     def open(
         self,
@@ -80,9 +82,15 @@ class Shop(Subject):
         start=None,
         client="java",
         speed="fast",
+        has_little_room=False,
     ):
-        """The origins have orders of many days before the groups start, and get more right afterwards."""
+        """The origins have orders of many days before the groups start, and get more right afterwards.
+
+        ``has_little_room``: a few ranges of sent dead letters already exceed what a worker can record.
+        """
         simulation = self.simulation
+        if has_little_room:
+            simulation.keep(patch("sluice.plan.replay.position.handled_offsets.MOST_BYTES", 12))
         self.format, self.in_transactions, self.client = format, in_transactions, client
         teams = (_BILLING, *_NEIGHBOURS[neighbour])
         self.origins = sorted({team.origin for team in teams})
