@@ -106,9 +106,9 @@ spec:
                               description: Start time. The range includes records with a timestamp at or after this time.
                             at:
                               description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
-                                requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled
-                                and that wasn''t given up, according to Sluice''s ledger topic. The range also leaves out
-                                later dead letters that no longer wait.'
+                                requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has sent and
+                                that wasn''t given up, according to Sluice''s ledger topic. With any other start, a Redrive
+                                also leaves out dead letters that no longer wait, unless it accepts `CopiedBefore`.'
                               enum: &id002
                               - Earliest
                               - Waiting
@@ -315,9 +315,9 @@ spec:
                             description: Start time. The range includes records with a timestamp at or after this time.
                           at:
                             description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
-                              requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled
-                              and that wasn''t given up, according to Sluice''s ledger topic. The range also leaves out later
-                              dead letters that no longer wait.'
+                              requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has sent and
+                              that wasn''t given up, according to Sluice''s ledger topic. With any other start, a Redrive
+                              also leaves out dead letters that no longer wait, unless it accepts `CopiedBefore`.'
                             enum: *id002
                             type: string
                           ago:
@@ -465,8 +465,8 @@ spec:
                                 at:
                                   description: '`Earliest` is the oldest record that is still in the partition. `Waiting`,
                                     which requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive
-                                    has handled and that wasn''t given up, according to Sluice''s ledger topic. The range
-                                    also leaves out later dead letters that no longer wait.'
+                                    has sent and that wasn''t given up, according to Sluice''s ledger topic. With any other
+                                    start, a Redrive also leaves out dead letters that no longer wait, unless it accepts `CopiedBefore`.'
                                   enum: *id002
                                   type: string
                                 ago:
@@ -891,15 +891,15 @@ spec:
                     description: 'Format of the headers that identify the topic which a dead letter came from. `Connect` (Kafka
                       Connect with `errors.deadletterqueue.context.headers.enable`) uses `__connect.errors.topic` and `.partition`.
                       `Spring` (Spring for Apache Kafka) uses `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic`
-                      and `-partition` after non-blocking retries (`@RetryableTopic`). Without those, it uses `x-original-topic`
-                      and `-partition` (Spring Cloud Stream). `Sluice` (replays with `validation.onInvalid: DeadLetter`) uses
-                      `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`,
-                      `.partition` and `.offset`. In that format, a record without key and value is a pointer, and the replay
-                      sends the record that it points to. `SmallRye` (Quarkus) uses `dead-letter-topic` and `-partition`,
-                      or `delayed-retry-topic` and `-partition`. `Streams` (Kafka Streams with `errors.dead.letter.queue.topic.name`)
-                      uses the latest `__streams.errors.topic` and `.partition`, and a record without key and value is unroutable.
-                      In the other formats, Sluice uses the oldest of repeated headers, which is the first one, or with `SmallRye`
-                      the last one. All headers of the format are removed from the records that are sent, unless `headers.rename`
+                      and `-partition` after non-blocking retries (`@RetryableTopic`), or `x-original-topic` and `-partition`
+                      (Spring Cloud Stream). `Sluice` (replays with `validation.onInvalid: DeadLetter`) uses `sluice-dead-letter-source`.
+                      `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`, `.partition` and `.offset`.
+                      In that format, a record without key and value is a pointer, and the replay sends the record that it
+                      points to. `SmallRye` (Quarkus) uses `dead-letter-topic` and `-partition`, or `delayed-retry-topic`
+                      and `-partition`. `Streams` (Kafka Streams with `errors.dead.letter.queue.topic.name`) uses the latest
+                      `__streams.errors.topic` and `.partition`, and a record without key and value is unroutable. If the
+                      headers describe several failures, Sluice uses the latest one that isn''t in a retry topic, such as
+                      `orders-retry-0`. All headers of the format are removed from the records that are sent, unless `headers.rename`
                       renames them.'
                     enum:
                     - Connect
@@ -954,8 +954,7 @@ spec:
                     default: 3
                     description: 'Maximum number of times that a record is replayed, which prevents endless loops. The count
                       is kept in the header `sluice-replay-count`, which each replay with `provenance: Headers` increases.
-                      A record that has reached the limit isn''t sent again. It remains in the dead-letter topic, and is counted
-                      in `status.progress.exhausted`.'
+                      A record that has reached the limit isn''t sent again. It remains waiting, and is counted in `status.progress.exhausted`.'
                     maximum: 1000
                     minimum: 1
                     type: integer
@@ -963,8 +962,8 @@ spec:
                   onUnroutable:
                     description: What happens to a record whose headers don't identify its original topic, or refer to a topic
                       that isn't in `topics`. With `Fail`, the replay fails at that record, and records that were already
-                      sent remain in their targets. With `Skip`, the record remains in the dead-letter topic, and is counted
-                      in `status.progress.unroutable` and shown in `status.progress.invalidRecords`.
+                      sent remain in their targets. With `Skip`, the record remains waiting, and is counted in `status.progress.unroutable`
+                      and shown in `status.progress.invalidRecords`.
                     enum:
                     - Fail
                     - Skip
@@ -1073,11 +1072,13 @@ spec:
                         x).size() == 1'
                   onlyBack:
                     description: If true, offsets are only moved back, so that the group skips no records. An offset that
-                      would have to move forward isn't changed.
+                      would have to move forward isn't changed. This is implied unless `to` is `Latest`, a positive `shift`
+                      or a snapshot, or `accept` contains `RecordsSkipped`.
                     type: boolean
                   onlyForward:
                     description: If true, offsets are only moved forward, so that the group reads no record again. An offset
-                      that has already passed the requested position isn't changed. An undo still moves the group back.
+                      that has already passed the requested position isn't changed. An undo still moves the group back. This
+                      is implied if `to` is `Latest` or a positive `shift`.
                     type: boolean
                   onExpired:
                     description: 'With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted the records at
@@ -1336,7 +1337,7 @@ spec:
                   replacing any with the same names. `sluice-replay-job` is the ReplayJob's namespace/name, and its `runId`
                   if set. `sluice-replay-count` is the number of times that the record was replayed. `sluice-replay-source`
                   is the original topic/partition/offset. In a copy to another cluster, it is prefixed with the source cluster's
-                  namespace/name and a slash.
+                  namespace/name and a slash. A Redrive always adds these headers.
                 enum:
                 - None
                 - Headers
@@ -1425,11 +1426,15 @@ spec:
                   - CopiedBefore
                   - CopiedBeforeRestore
                   - UnknownCopies
+                  - WaitingAgain
                   - FieldsDropped
                   - ValuesUnconverted
                   - SchemaIdsUnchanged
                   - ShortRetention
                   - KeysSplit
+                  - StateNotReset
+                  - RecordsSkipped
+                  - SharedDeadLetters
                   type: string
                 maxItems: 32
                 minItems: 1
@@ -1891,10 +1896,9 @@ spec:
                 && self.ordering == 'Refuse' && self.parallelism == 1 && self.backoffLimit == 6 && !has(self.select) && !has(self.headers)
                 && !has(self.validation) && self.provenance == 'None' && !self.excludeReplayed && !has(self.skipPresent) &&
                 !has(self.pace) && !has(self.template))
-            - message: 'mode Redrive needs source, redrive and provenance: Headers (which counts how often a record was replayed),
-                and can''t have target, rewind, skipPresent or ordering: SkipSuperseded'
-              rule: self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && self.provenance == 'Headers' && !has(self.target)
-                && !has(self.rewind) && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')
+            - message: 'mode Redrive needs source and redrive, and can''t have target, rewind, skipPresent or ordering: SkipSuperseded'
+              rule: self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && !has(self.target) && !has(self.rewind)
+                && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')
             - message: 'mode Dismiss needs source.deadLettersOf, and sends nothing: remove target, redrive, rewind, select,
                 headers, provenance, validation, excludeReplayed, skipPresent, ordering, allowRepeatsIn, pace, parallelism,
                 backoffLimit, activeDeadlineSeconds and template'
@@ -1908,9 +1912,10 @@ spec:
             - message: 'the fields that select or change records can''t be changed after a replay was created: delete it,
                 or create another ReplayJob'
               rule: has(self.select) == has(oldSelf.select) && has(self.headers) == has(oldSelf.headers) && (!has(self.headers)
-                || self.headers == oldSelf.headers) && self.provenance == oldSelf.provenance && self.excludeReplayed == oldSelf.excludeReplayed
-                && has(self.skipPresent) == has(oldSelf.skipPresent) && (!has(self.skipPresent) || self.skipPresent == oldSelf.skipPresent)
-                && has(self.validation) == has(oldSelf.validation) && (!has(self.validation) || self.validation == oldSelf.validation)
+                || self.headers == oldSelf.headers) && (self.mode == 'Redrive' || self.provenance == oldSelf.provenance) &&
+                self.excludeReplayed == oldSelf.excludeReplayed && has(self.skipPresent) == has(oldSelf.skipPresent) && (!has(self.skipPresent)
+                || self.skipPresent == oldSelf.skipPresent) && has(self.validation) == has(oldSelf.validation) && (!has(self.validation)
+                || self.validation == oldSelf.validation)
             - message: 'in mode Copy, each topic of source.topics needs an entry in target.topics, and vice versa: set a target
                 for each source topic'
               rule: '!has(self.source) || (has(self.source.topics) == (has(self.target) && has(self.target.topics)) && (!has(self.source.topics)
@@ -1950,8 +1955,6 @@ spec:
                 == oldSelf.allowRepeatsIn)
             - message: 'accept can''t be changed after a replay was created: delete it, or create another ReplayJob'
               rule: has(self.accept) == has(oldSelf.accept) && (!has(self.accept) || self.accept == oldSelf.accept)
-            - message: 'accept works only in mode Copy or Redrive: remove it'
-              rule: self.mode == 'Copy' || self.mode == 'Redrive' || !has(self.accept)
             - message: 'skipPresent.by: Field can''t be used with target.schema: Translate or Migrate, because source and
                 target have different schemas: use by: Provenance or Header'
               rule: '!has(self.target) || !has(self.target.schema) || self.target.schema == ''Keep'' || !has(self.skipPresent)
@@ -2300,6 +2303,17 @@ spec:
                     description: 'For each partition, the offsets between its `start` and `end` that the plan leaves out,
                       such as `3-5,9`: dead letters that are no longer waiting or weren''t chosen, or an archive''s gaps after
                       the end time.'
+                  sharingGroups:
+                    additionalProperties:
+                      items:
+                        type: string
+                      type: array
+                    type: object
+                    description: 'If several consumer groups share the dead-letter topic: the topics of each group, by its
+                      id.'
+                  ownerGroup:
+                    type: string
+                    description: 'With `sharingGroups`: the group whose dead letters are sent or given up.'
                   partitions:
                     description: The range of each partition.
                     items:
@@ -2669,9 +2683,8 @@ spec:
                           format: int64
                         target:
                           type: integer
-                          description: With `inAdvance`, the offset that an approval covers. It differs from `to` if `onlyBack`
-                            is set and the group hasn't reached it yet, or if `onlyForward` is set and the group has passed
-                            it.
+                          description: With `inAdvance`, the offset that an approval covers. It differs from `to` if the Rewind's
+                            direction prevents the move.
                           format: int64
                         nextRecord:
                           type: integer
@@ -2804,6 +2817,11 @@ spec:
                       to no longer exist.
                     type: integer
                     format: int64
+                  foreign:
+                    default: 0
+                    description: Dead letters of other groups with the same dead-letter topic, for which they still wait.
+                    type: integer
+                    format: int64
                   copies:
                     default: 0
                     description: Share group dead letters that were sent without the original record's headers and timestamp,
@@ -2823,8 +2841,8 @@ spec:
                       format: int64
                     type: array
                     description: 'In a Redrive with filters or times: partitions in which the dead letters that were sent
-                      still count as waiting. That happens if their offsets are too scattered to record, with `select.latestPerKey`,
-                      and if a release before 0.6.0 ran a part of the Redrive.'
+                      still count as waiting, because release 0.6.0 or an earlier release ran a part of it, and didn''t record
+                      their offsets.'
                   checksum:
                     default: 0
                     description: Sum of the CRC-32C checksums of all record batches written. The target's log contains the

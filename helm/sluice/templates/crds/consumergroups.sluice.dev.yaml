@@ -139,11 +139,10 @@ spec:
                 - minBytesPerSecond
                 type: object
               startPosition:
-                description: Where the group starts in partitions without a committed offset. Sluice commits this offset while
-                  the group has no members. It does so again if offsets expire, unless `snapshots` is set. After an expiry,
-                  `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are
-                  added later start at their first record. While the group has members, their `auto.offset.reset` applies
-                  instead, so set it to `earliest`.
+                description: Where the group starts in partitions in which it has never had a committed offset. Sluice commits
+                  this offset while the group has no members. Offsets that expire are restored instead. Partitions that are
+                  added later start at their first record. While the group has members, their `auto.offset.reset` applies,
+                  which a User's Secret sets to `earliest`.
                 properties:
                   from:
                     description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, Sluice
@@ -167,7 +166,8 @@ spec:
                 default:
                   from: Earliest
               snapshots:
-                description: Take snapshots of the committed offsets, and restore offsets from the newest one when they expire.
+                description: Keep a history of the committed offsets, to which you can rewind the group. Sluice restores expired
+                  offsets even without it.
                 properties:
                   every:
                     description: 'Time between two snapshots, from `1m` to `1d`. The schedule is aligned to UTC: with `1h`,
@@ -270,7 +270,8 @@ spec:
                     description: Maximum number of in-flight records per partition (`share.partition.max.record.locks`).
                     format: int32
                   isolationLevel:
-                    description: With `ReadCommitted`, members don't receive records from open or aborted transactions (`share.isolation.level`).
+                    description: 'With `ReadCommitted`, members don''t receive records from open or aborted transactions (`share.isolation.level`).
+                      Default: `ReadCommitted`.'
                     enum:
                     - ReadCommitted
                     - ReadUncommitted
@@ -471,7 +472,7 @@ spec:
                 - Adopted
                 type: string
               snapshots:
-                description: Scheduled and manual snapshots.
+                description: Snapshots of the committed offsets.
                 properties:
                   clusterId:
                     description: Cluster id of the Kafka cluster that stores the snapshots.
@@ -821,7 +822,7 @@ spec:
                         description: Value of the annotation that requested this report.
                         type: string
                       records:
-                        description: Number of waiting dead letters, counted in offsets.
+                        description: Number of waiting dead letters. Without `reasonCounts`, it is counted in offsets.
                         type: integer
                         format: int64
                       seconds:
