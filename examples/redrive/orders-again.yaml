@@ -9,8 +9,6 @@ spec:
   mode: Redrive
   source:
     topic: orders-dlq
-    range:
-      from: {at: Waiting}
   redrive:
     format: Connect
     topics:
