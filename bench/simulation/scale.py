@@ -102,6 +102,8 @@ async def measure_stall(operator: ReplayOperator) -> float:
 async def measure_memory(operator: ReplayOperator) -> float:
     """The growth of the peak memory, in MB, by a Copy and a Rewind beside past replays of the same records."""
     operator.create_topics("source", "target", PAST_PARTITIONS)
+    # An empty target would show that the past replays' copies are gone. A newer record would refuse for its order.
+    operator.kafka.produce("target", 0, NewRecord(None, b"record", timestamp=operator.kafka.now_ms() - 3_600_000))
     copy = {"source": {"topic": "source"}, "target": {"topic": "target"}}
     await operator.reconcile_until(operator.apply("first", copy), "Running")
     first = LedgerEntry.from_json("", operator.kafka.topics[TOPIC].partitions[0].records()[-1].value.decode())
