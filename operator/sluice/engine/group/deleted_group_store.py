@@ -3,6 +3,7 @@
 Unlike Sluice's topics, ConfigMaps need no ACLs on an external cluster. The group's namespace can't forge them there.
 """
 
+import asyncio
 import hashlib
 import json
 from datetime import datetime
@@ -50,7 +51,8 @@ class DeletedGroupStore:
     async def read_all(self) -> list[StoredDeletion]:
         """All postponed deletions."""
         bodies = await self._kube.list("v1", _KIND, self._cluster.namespace, {_OF_CLUSTER: self._cluster.uid})
-        return [_parse(body) for body in bodies]
+        # Parsing takes about a second for 3,000 groups, which would stall the event loop.
+        return await asyncio.to_thread(lambda: [_parse(body) for body in bodies])
 
     async def add(self, deleted: DeletedGroup) -> None:
         """Store a deletion, in place of any earlier one of the same group."""
