@@ -21,7 +21,7 @@ RISKS = [
     ({"again": "overlapping"}, "CopiedBefore", "repeated"),
     ({"again": "wider filter"}, "CopiedBefore", "repeated"),
     ({"again": "crossing filter"}, "CopiedBefore", "repeated"),
-    ({"again": "wider filter", "filter": "value", "again_as": "the same name"}, "CopiedBefore", "repeated"),
+    ({"again": "wider filter", "filter": "value"}, "CopiedBefore", "repeated"),
     ({"again": "crossing filter", "target": "stamped", "approval": "late"}, "CopiedBefore", "repeated"),
     ({"schema": "renamed", "converts": True}, "FieldsDropped", "altered"),
     ({"schema": "swapped"}, "ValuesUnconverted", "altered"),
