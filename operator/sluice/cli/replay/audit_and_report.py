@@ -32,6 +32,7 @@ from sluice.cli.printing import format_documents, format_output, format_table, p
 from sluice.cli.replay.control import explain_needless_act
 from sluice.cli.replay.expression_error_output import describe_unevaluated
 from sluice.cli.replay.plan_output import describe_after_phase
+from sluice.cli.replay.watch import name_phase
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags, print_failure
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.journal.audit_entries import REPLAY_FACTS
@@ -289,8 +290,7 @@ def _summarize_job(job: ReplayJob) -> str:
         subject = describe_replay(job).subject
     else:
         subject = f"{join_some(job.spec.sources) or 'dead letters'} to {describe_targets(job.spec)}"
-    phase = job.status.phase or ReplayPhase.PENDING
-    return f"{subject}, {phase.value} ({describe_after_phase(job)})"
+    return f"{subject}, {name_phase(job)} ({describe_after_phase(job)})"
 
 
 def _dump_report(job: ReplayJob | None, entries: Sequence[TimelineEntry]) -> dict[str, Any]:

@@ -139,7 +139,7 @@ def warn_of_earliest_start(kept: Sequence[TopicPartition]) -> str:
     return (
         f"the group has no committed offset in {describe_partitions(kept)}, where records are kept until the group has"
         " consumed them (untilConsumedBy). Sluice therefore ignores from: Latest and starts the group at the first"
-        " record, so the group may reprocess records. To skip them, rewind the group"
+        " record, so the group may reprocess records. To skip them, use group rewind --only-forward"
     )
 
 

@@ -65,7 +65,7 @@ async def test_the_group_starts_at_a_record_dated_ahead_and_learns_the_offset_th
         "in orders-0, records aren't in timestamp order: the group starts at offset 1 (dated 1971-02-05T00:00:00Z, "
         "much later than the records that follow it), so it reads 201 offsets that include older records. To avoid "
         "that, rewind this partition to offset 202, which skips all of those offsets, although at least 1 record is "
-        "dated at or after the requested time"
+        "dated at or after the requested time. If the group is before that offset, set spec.rewind.onlyForward"
     )
 
 
