@@ -1,6 +1,7 @@
 """A dead letter waits until it is sent or given up, and no Redrive sends it twice unless it accepts that."""
 
 import random
+import re
 from collections import Counter
 
 import pytest
@@ -57,7 +58,7 @@ def once_each(*values):
 
 
 def count_waiting(reader):
-    return int(reader.run("group show billing").split("Dead letters:")[1].split()[0].replace(",", ""))
+    return int(re.search(r"([\d,]+) records? \w+ waiting", reader.run("group show billing"))[1].replace(",", ""))
 
 
 def test_two_redrives_from_the_smallest_manifest_send_each_dead_letter_once(simulation):
@@ -179,6 +180,17 @@ def test_a_redrive_doesnt_put_an_old_value_behind_that_of_a_producer_which_has_p
 
     assert "topic orders has newer records" in told
     assert [record.value for _, record in list_records(simulation.kafka, "orders")] == [b"new", b"old"]
+
+
+def test_the_original_and_newer_records_of_other_keys_dont_refuse_a_redrive(simulation, reader):
+    failed_ms = simulation.kafka.now_ms() - 7_200_000
+    fail(simulation, letter("order", time_ms=failed_ms))
+    simulation.kafka.produce("orders", 0, NewRecord(b"k", b"order", (), failed_ms))
+    simulation.kafka.produce("orders", 0, NewRecord(b"x", b"other", (), failed_ms + 1000))
+
+    reader.run("group redrive billing")
+
+    assert count_values(simulation, "orders") == once_each("order", "other", "order")
 
 
 @pytest.mark.parametrize(

@@ -114,9 +114,9 @@ def test_records_of_a_leader_that_was_elected_after_the_plan_are_not_copied():
 
 
 @pytest.mark.parametrize(
-    ("redrive", "latest_per_key", "is_recorded"), [(REDRIVE, False, True), (REDRIVE, True, False), (None, False, False)]
+    ("redrive", "latest_per_key", "is_recorded"), [(REDRIVE, False, True), (REDRIVE, True, True), (None, False, False)]
 )
-def test_only_a_redrive_that_sends_every_dead_letter_records_the_handled_offsets(redrive, latest_per_key, is_recorded):
+def test_only_a_redrive_records_the_handled_offsets(redrive, latest_per_key, is_recorded):
     partition = resume(replace(BEGUN, offset=5), redrive=redrive, rules=RecordRules(latest_per_key=latest_per_key))
     partition.queue_batch(OutputBatch(NOTHING, 0, 9, passed_over=OffsetRanges.between(7, 9)))
     expected = HandledOffsets(9, OffsetRanges.between(5, 7)) if is_recorded else None

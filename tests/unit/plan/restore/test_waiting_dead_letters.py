@@ -31,7 +31,14 @@ def make_redrive(start, end, origins=("orders",), skipped=0):
     counts = Counts(records=1, unroutable=skipped)
     plan = make_plan(start, end, origins)
     return EarlierReplay(
-        key=f"shop/{start}/v1/0", plan=plan, at="", copied={("", 0): end}, ended=True, counts=counts, from_waiting=True
+        key=f"shop/{start}/v1/0",
+        plan=plan,
+        at="",
+        copied={("", 0): end},
+        ended=True,
+        counts=counts,
+        from_waiting=True,
+        hides_unroutable=skipped > 0,
     )
 
 
@@ -53,7 +60,7 @@ def test_one_group_is_enough_for_redrives_that_have_skipped_nothing():
     assert plan_waiting_groups("dead", replays, {0: 9, 1: 3}) == {}
 
 
-def test_the_offset_for_several_origins_doesnt_pass_dead_letters_that_were_skipped_for_one_of_them():
+def test_the_offset_for_several_origins_doesnt_pass_dead_letters_that_release_0_6_0_has_skipped_for_one_of_them():
     replays = [make_redrive(0, 5, ("orders", "refunds")), make_redrive(5, 9, ("refunds",), skipped=1)]
     own = name_waiting_group("dead", ["refunds"])
     assert plan_waiting_groups("dead", replays, {0: 0}) == {COMMON: {0: 5}, own: {0: 9}}

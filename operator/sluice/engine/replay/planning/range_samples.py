@@ -115,10 +115,23 @@ class RangeSampler:
         return record.timestamp if original_ms is None else original_ms
 
     async def read_whole(self) -> dict[int, int] | None:
-        """The result of `read_key_times` for the whole range."""
-        return await read_key_times(
-            self._read_at, self._ranges, lambda place, batch: self._each_copied(place, batch, self._ranges[place])
-        )
+        """The result of `read_key_times` for the whole range, with the timestamps that the copies get."""
+
+        def each_dated(place: TopicPartition, batch: RecordBatch) -> Iterator[Record]:
+            for record in self._each_copied(place, batch, self._ranges[place]):
+                yield record._replace(timestamp=self._read_time(record))
+
+        return await read_key_times(self._read_at, self._ranges, each_dated)
+
+    async def may_follow_newer(self, read_at: ReadAt, logs: Mapping[TopicPartition, range]) -> bool:
+        """Whether a Redrive's target may have a newer record with the key of a dead letter, besides its original."""
+        if (oldest := await self.read_whole()) is None:
+            return True
+
+        def each_newer(_: TopicPartition, batch: RecordBatch) -> Iterator[Record]:
+            return (one for one in each_record(batch) if one.timestamp > oldest.get(hash(_read_key(one)), math.inf))
+
+        return await read_key_times(read_at, logs, each_newer) != {}
 
     async def read_keys(self) -> KeySample | None:
         """Keys from both ends of the range, because recent records hide added partitions. None if access is denied."""

@@ -269,8 +269,10 @@ class TargetChecks:
     async def _may_share_keys(self, source: _SourceCheck, logs: Mapping[TopicPartition, range]) -> bool:
         """Whether a key may be both in the range and in the target. All records without a key count as one key."""
         # A pointer doesn't have its original's key, and a translated key gets other bytes.
-        if source.spec.mode is Mode.REDRIVE or any(mapping.key for mapping in source.found.schemas.mappings):
+        if follows_pointers(source.spec) or any(mapping.key for mapping in source.found.schemas.mappings):
             return True
+        if source.spec.mode is Mode.REDRIVE:
+            return await source.sampler.may_follow_newer(self._admin.read_at, logs)
         there = await read_key_times(self._admin.read_at, logs)
         copied = None if there is None else await source.sampler.read_whole()
         return there is None or copied is None or not there.keys().isdisjoint(copied)
