@@ -21,6 +21,7 @@ _HISTORIES = {
     "standby": 1,
     "applications": 6,
     "triage": 3,
+    "careless_groups": 4,
 }
 _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).split()]
 """They cost more, and get one history each. They share a process, whose start costs more than a history."""

@@ -56,6 +56,7 @@ class LetterBook(Subject):
     def prepare(self):
         self.all = []
         self._changes_read = 0
+        self._expired_at = {}
 
     @action(1.2, group=list_teams)
     def write_unroutable(self, group):
@@ -142,10 +143,11 @@ class LetterBook(Subject):
         return number and self.all[int(number)]
 
     def _note_expiry(self, letter, time):
-        if letter.is_waiting and time - letter.record.appended < 7 * DAY:
-            hours = (time - letter.record.appended) / 3600
-            self.simulation.violate("a dead letter lasts for a week", f"{letter} was deleted after {hours:.1f} hours")
-        self.simulation.tallies["dead letters that expired after a week"] += letter.is_waiting
+        if letter.is_waiting:
+            if (days := (time - letter.record.appended) / DAY) < 7:
+                self.simulation.violate("a dead letter lasts for a week", f"{letter} was deleted after {days:.2f} days")
+            self.simulation.tallies["dead letters that expired after a week"] += 1
+            self._expired_at[letter.team] = time
         letter.has_expired = True
 
     def _get_condition(self, team):
@@ -156,6 +158,8 @@ class LetterBook(Subject):
         waiting, in_topic = self.list_waiting(team), self.list_in_topic(team)
         if forgotten := [letter for letter in waiting if not self.is_counted(letter)]:
             return ACCOUNTED, f"{forgotten} no longer count"
+        if (expired := self._expired_at.get(team)) and not self._has_reported_deletion(team, expired):
+            return ACCOUNTED, "the group doesn't report that waiting dead letters were deleted"
         if settled := [one for one in in_topic if one.team == team and not one.is_waiting and self.is_counted(one)]:
             return _SETTLED, f"{settled} still count"
         count = self._read_metric(team)
@@ -166,6 +170,11 @@ class LetterBook(Subject):
         if count > offsets - sum(letter.team == team and not letter.is_waiting for letter in in_topic):
             return _SETTLED, f"{len(waiting)} wait, but the metric is {count}"
         return None
+
+    def _has_reported_deletion(self, team, time):
+        """A report stands for a day, and covers the deletions of that day."""
+        notices = self.simulation.find_notices(team.key, time - DAY)
+        return any(notice.reason == "DeadLettersDeleted" for notice in notices)
 
     def _read_metric(self, team):
         samples = self.simulation.operator.parts.metrics.dead_letters.collect()[0].samples
