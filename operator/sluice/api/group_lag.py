@@ -115,6 +115,9 @@ class LagReport(Model):
     records: int | None = Field(
         default=None, description="Total lag in offsets. Missing if the lag of any partition is unknown."
     )
+    deleted: int | None = Field(
+        default=None, description="Number of offsets that were deleted before the group read them, if there are any."
+    )
     partitions: list[PartitionLag] = Field(
         default_factory=list, description="The partitions with the highest lag, up to 500."
     )

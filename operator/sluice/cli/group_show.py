@@ -359,7 +359,7 @@ def _describe_lag(report: LagReport | None) -> str:
     elif is_list_cut:
         text = f"unknown in at least {max(unknown_count, 1):,} of {partitions}"
     elif not unknown_count:
-        return f"unknown in some topics, and {lag_of_rest}" if known_lags else "unknown"
+        text = f"unknown in some topics, and {lag_of_rest}" if known_lags else "unknown"
     elif known_lags:
         text = f"unknown in {unknown_count:,} of {partitions}, and {lag_of_rest}"
     else:
@@ -372,6 +372,8 @@ def _describe_lag(report: LagReport | None) -> str:
         basis = "its arrival time, if known" if report.request else "its timestamp"
         age = f"{format_duration(oldest.seconds)} old (by {basis})"
         text += f"; the next record in {oldest.topic}-{oldest.partition} is {age}"
+    if report.deleted:
+        text += f"; up to {format_count(report.deleted, 'record', 'were')} deleted before the group read them"
     return text
 
 

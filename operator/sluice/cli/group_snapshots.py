@@ -90,8 +90,7 @@ async def print_snapshots(kube: Kube, group: ConsumerGroup, now: datetime, outpu
     elif group.spec.is_share:
         typer.echo(f"{group.name}: {NONE_OF_SHARE_GROUPS}", err=True)
     else:
-        remedy = f"set spec.snapshots, or run kubectl sluice group snapshot {group.name} -n {group.namespace}"
-        typer.echo(f"{group.name} has no snapshots" + ("" if group.spec.snapshots else f": {remedy}"), err=True)
+        typer.echo(f"{group.name} has no snapshots", err=True)
     if (trouble := _failing_condition(group)) is not None:
         typer.echo(f"warning: {trouble.message}", err=True)
     return 0

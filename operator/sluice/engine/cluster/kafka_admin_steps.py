@@ -18,6 +18,7 @@ from sluice.engine.cluster.dynamic_config import apply_dynamic_config
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects, record_identity, stopped_node_ids
+from sluice.engine.cluster.share_isolation import isolate_share_groups
 from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
 from sluice.engine.cluster.upgrade.feature_levels import finalise_features
 from sluice.engine.cluster.upgrade.restarts import kafka_state
@@ -117,6 +118,9 @@ class RunningKafka:
             with objects.attempt():
                 view = await self._finalise_features(cluster, objects, observed, admin, view)
             await self._clean_up(cluster, objects, admin)
+            if observed.view.at_rest:
+                with objects.attempt():
+                    await isolate_share_groups(admin)
             with objects.attempt():
                 view = replace(view, notes=await self._orphans.remove_due(cluster, admin))
             self._silent_since.pop(cluster.key, None)

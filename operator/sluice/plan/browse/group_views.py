@@ -13,7 +13,7 @@ from sluice.api.reading import read_what_is_known
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.dead_letters import measure_waiting
-from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report
+from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, count_deleted, lag_report
 from sluice.plan.group.members import CLASSIC, CONSUMER, Membership, membership_status
 from sluice.plan.group.repartition_lag import list_repartition_topics
 from sluice.plan.group.waiting_offsets import find_passed_offsets
@@ -273,6 +273,9 @@ def detail_group(name: str, body: Body | None, facts: GroupAnswers, now: datetim
     lags = {at: lag for topic in topics for at, lag in _measure_topic(name, topic, facts, now).items()}
     report = lag_report("", now, lags, facts.committed.get(name, {}), facts.ends, membership.members)
     report = report.model_copy(update={"records": row.lag})  # None if a whole topic is hidden
+    if name in facts.share_lags:  # its start offset stays behind finished records, so only the lag shows unread ones
+        unread = {at: facts.ends[at].end - (lag.records or 0) for at, lag in lags.items() if at in facts.ends}
+        report = report.model_copy(update={"deleted": count_deleted(unread, facts.ends)})
     waiting = row.dead_letters.waiting if row.dead_letters else None
     passed = tuple(find_passed_letters(body, facts).values())
     return GroupDetails(

@@ -346,8 +346,15 @@ def lag_report(
         time=now.replace(microsecond=0),
         count=len(lags),
         records=sum(counts) if len(counts) == len(lags) else None,
+        deleted=count_deleted({place: committed[place] for place in lags.keys() & committed.keys()}, ends),
         partitions=partitions,
     )
+
+
+def count_deleted(positions: Offsets, ends: Mapping[TopicPartition, PartitionEnds]) -> int | None:
+    """The unread offsets that were deleted, if any. A single one in a partition may have been a transaction marker."""
+    gaps = [ends[place].start - offset for place, offset in positions.items() if place in ends]
+    return sum(gap for gap in gaps if gap > 1) or None
 
 
 def _choose_listed_partitions(lags: Mapping[TopicPartition, Lag]) -> list[TopicPartition]:

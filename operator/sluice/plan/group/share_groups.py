@@ -27,14 +27,14 @@ _RESET: Final = "share.auto.offset.reset"
 _DELIVERIES: Final = "share.delivery.count.limit"
 _LOCK_DURATION: Final = "share.record.lock.duration.ms"
 _LOCKS: Final = "share.partition.max.record.locks"
-_ISOLATION: Final = "share.isolation.level"
+ISOLATION: Final = "share.isolation.level"
 DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
 FIELDS: Final[Mapping[str, str]] = {
     _RESET: "spec.startPosition",
     _DELIVERIES: "spec.share.deliveryCountLimit",
     _LOCK_DURATION: "spec.share.lockDuration",
     _LOCKS: "spec.share.maxLocks",
-    _ISOLATION: "spec.share.isolationLevel",
+    ISOLATION: "spec.share.isolationLevel",
     DEAD_LETTER_TOPIC: "spec.deadLetters",
 }
 """The field of the spec behind each key of a group's configuration."""
@@ -99,7 +99,7 @@ def share_group_settings(spec: ConsumerGroupSpec, *, unstarted: bool) -> dict[st
         _DELIVERIES: share.delivery_count_limit,
         _LOCK_DURATION: share.lock_duration and milliseconds(share.lock_duration),
         _LOCKS: share.max_locks,
-        _ISOLATION: _LEVELS[share.isolation_level or IsolationLevel.READ_COMMITTED],
+        ISOLATION: _LEVELS[share.isolation_level or IsolationLevel.READ_COMMITTED],
         DEAD_LETTER_TOPIC: spec.dead_letters and spec.dead_letters.topic,
     }
     return {key: str(value) for key, value in wanted.items() if value is not None}

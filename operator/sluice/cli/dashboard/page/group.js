@@ -28,6 +28,9 @@ export function groupView(scope, group) {
         : topic && topicLink(topic);
       return [
         !data.complete && remarks(data),
+        data.lagReport?.deleted && note("bad",
+          `Up to ${count(data.lagReport.deleted)} records were deleted before the group read them. The lag doesn't `,
+          "include them. To prevent further losses, start or speed up the consumers, or increase the retention."),
         h("section.card.padded", { "aria-label": "Summary" }, summary(data)),
         stuckCard(group, data),
         data.deadLetters && deadLetterCard(scope, group, data),
