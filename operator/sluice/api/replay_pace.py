@@ -83,7 +83,7 @@ class HoldWhile(Model):
         conditions = []
         if self.consumer_group is not None:
             group = self.consumer_group
-            conditions.append(f"group {group.group} is more than {group.lag_above:,} records behind")
+            conditions.append(f"group {group.group} is more than {group.lag_above:,} offsets behind")
         if self.throttled:
             conditions.append("brokers throttle the replay")
         return f"pausing while {' or '.join(conditions)}"

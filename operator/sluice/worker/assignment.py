@@ -257,7 +257,7 @@ class Assignment:
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
         if self.redrive:
-            _remove_unset(value["redrive"], ("sharing", "takes_unclear"))
+            _remove_unset(value["redrive"], ("sharing",))
             for way in value["redrive"]["ways"]:
                 _remove_unset(way, ("partitioner", "by_key", "restored_ms"))
         if self.archive is not None:

@@ -220,7 +220,7 @@ async def test_a_replay_pauses_while_a_group_is_behind_and_reports_this(
     # Batches have 500: the group hasn't read anything, and one more than fits is written.
     assert status["progress"]["records"] == 1000
     # with the marker or not
-    said = f"group {group} is 1,00[01] records behind; the replay continues when the lag is 350 or less"
+    said = f"group {group} is 1,00[01] offsets behind; the replay continues when the lag is 350 or less"
     assert re.fullmatch(
         f"{said}\\. The group hasn't committed any offsets in these topics yet: .*", status["progress"]["holding"]
     )

@@ -157,11 +157,8 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
         for destination in plan.destinations or ()
     )
     skip = redrive.on_unroutable is OnUnroutable.SKIP
-    sharing = read_sharing_groups(plan)
-    takes_unclear = sharing is not None and Risk.SHARED_DEAD_LETTERS in (job.spec.accept or ())
-    return RedriveRules(
-        redrive.format.value, routes, redrive.max_replays, skip, sharing=sharing, takes_unclear=takes_unclear
-    )
+    sharing = read_sharing_groups(plan, takes_unclear=Risk.SHARED_DEAD_LETTERS in (job.spec.accept or ()))
+    return RedriveRules(redrive.format.value, routes, redrive.max_replays, skip, sharing)
 
 
 def _build_slice(topic: int, p: PartitionRange, shard: int) -> Slice:

@@ -60,6 +60,8 @@ _AUDITED_PLAN_FIELDS: Final = {
     "target_partitions",
     "partitioners",
     "tombstone_targets",
+    "sharing_groups",
+    "owner_group",
 }
 """With the offsets and times of the partitions, these are the fields that a plan's description is made from."""
 _FINAL_FACTS: Final = {

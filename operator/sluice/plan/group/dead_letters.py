@@ -104,7 +104,7 @@ def update_marks(marks: Sequence[EndsAtTime], now: EndsAtTime) -> list[EndsAtTim
     return kept[max(0, old - 1) :]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class WaitingLetters:
     """Dead letters that no Redrive has handled, and that weren't given up.
 
@@ -121,7 +121,7 @@ class WaitingLetters:
     last_hour: int
     is_undated: bool = False
     may_be_older: bool = False
-    ends_an_hour_ago: Offsets = field(default_factory=dict, kw_only=True)
+    ends_an_hour_ago: Offsets = field(default_factory=dict)
 
 
 def count_exactly(

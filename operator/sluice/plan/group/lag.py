@@ -243,7 +243,7 @@ def _update_excess(
 def _describe_excess(excess: LagExcess) -> str:
     place = TopicPartition(excess.topic, excess.partition)
     if excess.limit is LagLimit.RECORDS:
-        waiting = format_count(excess.lag, "record", "are")
+        waiting = format_count(excess.lag, "offset", "are")
         extent = f"about {waiting} not consumed, {excess.partition_lag:,} of them in {place}"
     else:
         extent = f"the next record is about {format_count(excess.lag, 'second')} old in {place}"

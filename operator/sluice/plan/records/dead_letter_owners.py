@@ -18,6 +18,7 @@ class SharingGroups(NamedTuple):
 
     own: str
     topics: Mapping[str, Collection[str]]
+    takes_unclear: bool = False
 
     def find_owner(self, origin: str | None, named: str | None) -> LetterOwner:
         """The owner of a dead letter whose headers have this origin, and have ``named`` a group.
@@ -29,7 +30,9 @@ class SharingGroups(NamedTuple):
         readers = {group for group, topics in self.topics.items() if origin in topics}
         if readers <= {self.own}:
             return LetterOwner.OWN
-        return LetterOwner.UNCLEAR if self.own in readers else LetterOwner.OTHER
+        if self.own not in readers:
+            return LetterOwner.OTHER
+        return LetterOwner.OWN if self.takes_unclear else LetterOwner.UNCLEAR
 
     def list_rivals(self, origins: Collection[str]) -> list[str]:
         """The other groups that read some of these topics."""

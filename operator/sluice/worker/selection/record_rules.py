@@ -1,7 +1,7 @@
 """The rules in a worker's plan that apply to single records. Without any rules, whole batches are copied."""
 
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, dataclass, fields, is_dataclass, replace
+from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import DeadLetterFormat, OnError, OnInvalid
@@ -247,10 +247,7 @@ class RedriveRules:
     ways: tuple[RedriveRoute, ...]
     max_replays: int
     skip: bool
-    _: KW_ONLY
     sharing: SharingGroups | None = None
-    takes_unclear: bool = False
-    """Whether to send the dead letters that may be those of another of the ``sharing`` groups."""
 
     @classmethod
     def read(cls, value: Mapping[str, Any] | None) -> RedriveRules | None:

@@ -218,8 +218,7 @@ class RedriveRouting:
             return LetterOwner.OWN
         if failure.origin is None:
             failure = find_failure_in_any_format(None, [(h.name, data[h.begin : h.end]) for h in headers if not h.null])
-        owner = self._rules.sharing.find_owner(failure.origin.topic if failure.origin else None, failure.group)
-        return LetterOwner.OWN if owner is LetterOwner.UNCLEAR and self._rules.takes_unclear else owner
+        return self._rules.sharing.find_owner(failure.origin.topic if failure.origin else None, failure.group)
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition. `_by_key` then corrects it where the key decides."""

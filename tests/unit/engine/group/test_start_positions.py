@@ -72,6 +72,6 @@ async def test_condition_and_event_say_how_far_behind_the_group_is_and_where(wor
     fill(world, A0, 57)
     fill(world, A1, 307)
     await world.settle(key)
-    told = "about 350 records are not consumed, 300 of them in a-1"
+    told = "about 350 offsets are not consumed, 300 of them in a-1"
     assert told in world.message(key, "LagWithinObjective")
     assert [message for _, reason, message in world.events if reason == "Lagging" and told in message]

@@ -80,7 +80,9 @@ def _is_valid(case: Any) -> bool:
     try:
         for part in vars(case).values():
             if isinstance(part, Model):
-                type(part).model_validate(part.manifest())
+                parsed = type(part).model_validate(part.manifest())
+                if isinstance(part, ReplayJobSpec) and parsed.provenance is not part.provenance:
+                    return False  # parsing gives every Redrive provenance headers
     except ValidationError:
         return False
     return True

@@ -116,11 +116,11 @@ def test_marks_reach_back_an_hour_and_stay_few() -> None:
 
 def test_a_limit_may_be_reached_and_its_message_has_no_changing_number() -> None:
     limits = DeadLetters(topic="d", max_records=5, max_seconds=60, max_per_hour=2)
-    assert dead_letters.exceeded_limits(limits, WaitingLetters(5, 60, 2)) == {}
-    assert len(dead_letters.exceeded_limits(limits, WaitingLetters(6, 61, 3))) == 3
-    assert dead_letters.exceeded_limits(limits, WaitingLetters(6, 61, 3)) == dead_letters.exceeded_limits(
-        limits, WaitingLetters(60, 610, 30)
-    )
+    assert dead_letters.exceeded_limits(limits, WaitingLetters(records=5, seconds=60, last_hour=2)) == {}
+    assert len(dead_letters.exceeded_limits(limits, WaitingLetters(records=6, seconds=61, last_hour=3))) == 3
+    assert dead_letters.exceeded_limits(
+        limits, WaitingLetters(records=6, seconds=61, last_hour=3)
+    ) == dead_letters.exceeded_limits(limits, WaitingLetters(records=60, seconds=610, last_hour=30))
 
 
 def test_a_redrive_by_a_groups_name_is_the_redrive_of_its_topic() -> None:
@@ -173,4 +173,7 @@ def test_exceeded_limits_are_recalled_from_the_status_and_from_the_message_of_an
 @pytest.mark.parametrize(("limit", "carried"), [(2, {"maxPerHour": 2}), (3, {})])
 def test_an_exceeded_rate_outlasts_a_restart_unless_its_limit_has_changed(limit: int, carried: dict[str, int]) -> None:
     limits = DeadLetters(topic="d", max_per_hour=limit)
-    assert dead_letters.carry_rate_excess(limits, WaitingLetters(9, 0, 0), {"maxPerHour": 2}) == carried
+    assert (
+        dead_letters.carry_rate_excess(limits, WaitingLetters(records=9, seconds=0, last_hour=0), {"maxPerHour": 2})
+        == carried
+    )

@@ -155,7 +155,7 @@ def test_a_verdict_names_the_limit_the_number_and_the_partition() -> None:
     missed = assess(Lag(600, 1.0), Lag(410, 1.0))
     assert (missed.within, missed.reason) == (False, Reason.LAGGING)
     assert missed.message == (
-        "lag is above lagObjective.maxRecords (100): about 1,010 records are not consumed, 600 of them in a-0"
+        "lag is above lagObjective.maxRecords (100): about 1,010 offsets are not consumed, 600 of them in a-0"
     )
     old = assess(Lag(1, 2.0), Lag(1, 60.5))
     assert old.message == "lag is above lagObjective.maxSeconds (60): the next record is about 61 seconds old in a-1"

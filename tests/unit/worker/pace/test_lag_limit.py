@@ -166,7 +166,7 @@ def test_of_several_workers_the_most_serious_reason_is_told() -> None:
     )
     assert describe_pauses(pace, [None, throttled]) == "the target's brokers are throttling the replay by 1,500 ms"
     assert describe_pauses(pace, [throttled, near, far]) == (
-        "group billing is 12,345 records behind; the replay continues when the lag is 50 or less"
+        "group billing is 12,345 offsets behind; the replay continues when the lag is 50 or less"
     )
     said = describe_pauses(
         pace, [far, WorkerPause(PauseReason.UNREAD, "topic orders of the target cluster doesn't exist (any more)")]
@@ -183,7 +183,7 @@ def test_a_group_that_has_committed_nothing_may_have_another_name() -> None:
     pace = Pace.model_validate({"holdWhile": {"consumerGroup": {"group": "biling", "lagAbove": 100}}})
     said = describe_pauses(pace, [held and WorkerPause.read(held.note)])
     assert said is not None
-    assert said.startswith("group biling is 1,500 records behind; the replay continues when the lag is 50 or less")
+    assert said.startswith("group biling is 1,500 offsets behind; the replay continues when the lag is 50 or less")
     assert "hasn't committed any offsets in these topics yet: start its consumers, or correct its name" in said
 
 

@@ -55,8 +55,9 @@ async def add_sharing_groups(
         owners.update(found.values())
     plan = shared_dead_letters.with_sharing_groups(plan, sharing)
     if owners[LetterOwner.UNCLEAR] and job.spec.source.positions is None:
-        is_dismissal = job.spec.mode is Mode.DISMISS
-        plan = add_warnings(
-            plan, [shared_dead_letters.warn_of_unclear_owners(topic.name, sharing, is_dismissal=is_dismissal)]
+        rivals = sharing.list_rivals(sharing.topics[sharing.own])
+        warning = shared_dead_letters.warn_of_unclear_owners(
+            topic.name, rivals, has_group=bool(sharing.own), is_dismissal=job.spec.mode is Mode.DISMISS
         )
+        plan = add_warnings(plan, [warning])
     return plan, owners[LetterOwner.OTHER] if is_complete else plan.offsets

@@ -52,6 +52,11 @@ def _describe_reading(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[
     if plan is not None:
         yield from selection.describe_planned_times(spec.source.range, plan)
     yield from selection.describe_filters(spec, plan)
+    if plan is not None and (plan.owner_group or plan.sharing_groups):
+        groups = [f"{name or 'this Redrive'} ({', '.join(some)})" for name, some in (plan.sharing_groups or {}).items()]
+        yield PlanFact(
+            "Shared topic", f"only the dead letters of {plan.owner_group or 'the origins'}, among {', '.join(groups)}"
+        )
     if plan is not None and plan.tombstone_targets:
         yield PlanFact("Tombstones", f"also those that delete selected keys in {', '.join(plan.tombstone_targets)}")
 

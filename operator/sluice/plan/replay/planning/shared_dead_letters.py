@@ -28,22 +28,17 @@ def with_sharing_groups(plan: ReplayPlan, sharing: SharingGroups) -> ReplayPlan:
     return plan.model_copy(update={"owner_group": sharing.own or None, "sharing_groups": topics})
 
 
-def read_sharing_groups(plan: ReplayPlan) -> SharingGroups | None:
+def read_sharing_groups(plan: ReplayPlan, *, takes_unclear: bool = False) -> SharingGroups | None:
     """The groups in a plan; None unless its topic had several."""
-    return SharingGroups(plan.owner_group or "", plan.sharing_groups) if plan.sharing_groups else None
+    return SharingGroups(plan.owner_group or "", plan.sharing_groups, takes_unclear) if plan.sharing_groups else None
 
 
 @warning_sentence(WarningCode.SHARED_DEAD_LETTERS)
-def warn_of_unclear_owners(topic: str, sharing: SharingGroups, *, is_dismissal: bool) -> str:
-    """Some of the plan's dead letters come from a topic that another group reads too."""
-    groups = name_items("group", sharing.list_rivals(sharing.topics[sharing.own]))
-    why = "their headers don't say which group has failed" if sharing.own else "the ReplayJob names no group"
-    effect = "They would be sent too, and a record that failed in two groups would be sent twice"
-    solution = "Give each group" if sharing.own else "Set spec.source.deadLettersOf, or give each group"
-    if is_dismissal:
-        effect = "They would be given up too"
-        solution = "Choose the dead letters with spec.source.positions, or give each group"
+def warn_of_unclear_owners(topic: str, rivals: Sequence[str], *, has_group: bool, is_dismissal: bool) -> str:
+    """Some of the plan's dead letters come from a topic that these other groups read too."""
+    why = "their headers don't say which group has failed" if has_group else "spec.source.deadLettersOf isn't set"
+    effect = "given up too. Choose some with spec.source.positions, or give" if is_dismissal else "sent too. Give"
     return (
-        f"some of these dead letters may belong to {groups}, because {topic} also has the dead letters "
-        f"of other readers of their origin, and {why}. {effect}. {solution} its own dead-letter topic"
+        f"some of these dead letters may belong to {name_items('group', rivals)}, because several groups share {topic} "
+        f"and {why}. They would be {effect} each group its own dead-letter topic"
     )

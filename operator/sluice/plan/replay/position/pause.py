@@ -71,7 +71,7 @@ def describe_pauses(pace: Pace | None, pauses: Iterable[WorkerPause | None]) -> 
     if worst.why is PauseReason.UNREAD:
         return f"the lag of group {group.group} can't be read, so the replay waits: {worst.detail}"
     behind = (
-        f"group {group.group} is {format_count(worst.number, 'record')} behind; the replay continues when the lag is"
+        f"group {group.group} is {format_count(worst.number, 'offset')} behind; the replay continues when the lag is"
         f" {group.resume:,} or less"
     )
     if worst.why is PauseReason.LAG:
