@@ -118,6 +118,7 @@ async def copy_german_order(world, writer=None):
         ("value.country == 'FR'", "Running"),
         ("value.missing > 100", "Running"),
         ("offset < 1", "Running"),
+        ("value.amount >", "Refused"),
     ],
 )
 async def test_filters_overlap_if_one_selects_a_copy_of_the_other(world, cel, phase, is_deleted):

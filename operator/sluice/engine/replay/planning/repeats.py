@@ -20,7 +20,7 @@ from sluice.engine.runtime.earlier_replays import compute_on_plan, find_spec, ha
 from sluice.engine.runtime.erasure_hmac import read_hmac_key
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.listener_choice import preview_grant
-from sluice.journal.ledger import KnownReplay, LedgerEntry, UnreadableEntry
+from sluice.journal.ledger import KnownReplay, LedgerEntry, LedgerState, UnreadableEntry
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.records.key_partition import hash_murmur2
 from sluice.plan.replay.ledger_key import ledger_key, run_name
@@ -130,7 +130,9 @@ class ReplayComparison:
         counts: Callable[[EarlierReplay], bool],
     ) -> None:
         entry, order = known.entry, None if restored else self._order
-        is_open = has_open_object(self._context, entry)
+        is_open = (
+            order is not None and entry.state is not LedgerState.COMPLETED and has_open_object(self._context, entry)
+        )
         if order and not await compute_on_plan(entry.plan, order.needs_progress, entry.key, entry.plan, is_open):
             order = None
         if not (order or repeats):
@@ -171,7 +173,8 @@ class ReplayComparison:
         if self._matches is None:
             self._matches = {}
             grant = await preview_grant(self._context, workers_of(self._job), self._kafkas.connect, dry_run=True)
-            with suppress(KafkaRefusedError):  # the plan then warns that repeats are possible
+            # The plan then warns that repeats are possible, or is refused for its invalid filter.
+            with suppress(KafkaRefusedError, ValueError):
                 if not grant.withheld:
                     self._matches = await match_copies(self._admin, self._job.spec, self._plan, self._schemas)
         return self._matches.get(run_name(other.key), self._matches.get(FORGOTTEN, False))

@@ -311,7 +311,8 @@ async def check_turn(
     Raises:
         WaitingError: another replay has yet to copy earlier records.
     """
-    admin, plan, order = kafkas.target, rest or entry.plan, None
+    admin, plan = kafkas.target, rest or entry.plan
+    order: ReplayOrder | None = None
     if target_order.protects_order(job.spec):
         topics = await admin.describe_topics(list(job.spec.targets))
         compacted = [
