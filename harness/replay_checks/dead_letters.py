@@ -14,8 +14,11 @@ KINDS = {
 """The format of each kind. A share group writes pointers, or copies of key and value."""
 
 
-def write_dead_letter(kind, topic, partition, record, reason="shop.NoStock"):
-    """Key, value, headers and timestamp of a record's dead letter. The timestamp None is the time of the failure."""
+def write_dead_letter(kind, topic, partition, record, reason="shop.NoStock", group=None):
+    """Key, value, headers and timestamp of a record's dead letter. The timestamp None is the time of the failure.
+
+    Only Spring names the consumer ``group``.
+    """
     place = {"topic": topic, "partition": partition, "offset": record.offset}
     if KINDS[kind] == "ShareGroup":
         content = (record.key, record.value) if kind == "copies" else (None, None)
@@ -25,7 +28,7 @@ def write_dead_letter(kind, topic, partition, record, reason="shop.NoStock"):
         "original-partition": struct.pack(">i", partition),
         "original-offset": struct.pack(">q", record.offset),
         "original-timestamp": struct.pack(">q", record.timestamp),
-    }
+    } | ({"original-consumer-group": group} if group else {})
     prefix, values = {
         "Connect": ("__connect.errors.", place | {"exception.class.name": reason}),
         "Streams": ("__streams.errors.", place | {"exception": reason}),

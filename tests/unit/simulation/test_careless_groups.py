@@ -96,7 +96,7 @@ def test_exhausted_dead_letters_that_stop_waiting_fail_the_history(monkeypatch):
 
 
 def test_a_secret_that_leaves_the_start_in_a_new_partition_to_kafka_fails_the_history(monkeypatch):
-    monkeypatch.setattr(client_config, "_RESET", "another.setting")
+    monkeypatch.setattr(client_config, "_JAVA_RESET", "")
 
     with pytest.raises(ViolationError, match=f"{NO_SKIP}: the consumers of billing have passed"):
         play(add_a_partition)

@@ -50,17 +50,25 @@ class FailingConsumers(Consumers):
     def fix(self, cause):
         self.failures.remove(cause)
 
-    @action(1, when=lambda consumers, **_: consumers.applications, dies_after=DEATHS)
-    def take_holiday(self, dies_after=None):
-        """The consumers stop for longer than Kafka keeps their offsets, while orders arrive."""
+    @action(1, when=lambda consumers, **_: consumers.applications, is_operator_away=(False, True), dies_after=DEATHS)
+    def take_holiday(self, is_operator_away=False, dies_after=None):
+        """The consumers stop for longer than Kafka keeps their offsets, while orders arrive.
+
+        An operator that ``is_operator_away`` stops after the first day, and returns when the offsets have expired.
+        """
         simulation = self.simulation
         for group in self.list_running():
             self.stop(group=group, then=0)
         before = {group: dict(self.get_offsets(group)) for group in self.applications}
-        for days in (1, 4, 3):
-            simulation.shop.write_orders(3)
-            simulation.skip(days * DAY, looks=1)
-            simulation.operator.writes_left = dies_after if days == 4 else None
+        simulation.skip(DAY, looks=1)
+        if is_operator_away:
+            simulation.operator_stays_away = True
+            simulation.operator.kill()
+        simulation.shop.write_orders(3)
+        simulation.skip(4 * DAY, looks=1)
+        simulation.operator.writes_left = dies_after
+        simulation.skip(3 * DAY, looks=1)
+        simulation.operator_stays_away = False
 
         def list_lost():
             return [
@@ -107,5 +115,6 @@ class FailingConsumers(Consumers):
         simulation = self.simulation
         files = read_secret(simulation.get(Key("Secret", "shop", simulation.get_status(USER)["secretName"])))
         if simulation.shop.client == "java":
-            return dict(line.split("=", 1) for line in files["client.properties"].splitlines())
+            lines = files["client.properties"].replace("\\\n", "").splitlines()  # a backslash continues a line
+            return dict(line.split("=", 1) for line in lines)
         return json.loads(files["librdkafka.json"])

@@ -67,7 +67,9 @@ class LetterBook(Subject):
         headers = tuple(header for header in reading.record.headers if header[0] != _NUMBER)
         failed = reading.record._replace(headers=headers)
         self._append(
-            team, NewRecord(*write_dead_letter(self.simulation.shop.format, *reading.place, failed, cause)), cause
+            team,
+            NewRecord(*write_dead_letter(self.simulation.shop.format, *reading.place, failed, cause, team.name)),
+            cause,
         )
 
     def note_reading(self, group, record):

@@ -1,6 +1,7 @@
 """Redrives of a group's dead letters, with any range and filter, and on a schedule during an outage."""
 
 from collections import defaultdict
+from functools import partial
 
 from harness.simulation.kubernetes.values import merge_patch
 from harness.simulation.subject import Subject, action
@@ -9,6 +10,7 @@ from harness.simulation.subjects.careless.groups.requests import ENDS, UNEVIDENT
 from harness.simulation.subjects.careless.groups.shop import CAUSES, CUSTOMERS, list_teams
 from harness.simulation.subjects.careless.refusals import RETENTION_CHECK_SECONDS
 from harness.simulation.subjects.copying.specs import write_time
+from harness.simulation.subjects.replays.workers import ENDED
 
 _SPANS = (*[None] * 4, "since a time", "before a time", "from an offset", "between offsets")
 _EVEN_CUSTOMERS = [f"customer-{number}" for number in range(0, CUSTOMERS, 2)]
@@ -24,6 +26,8 @@ _SELECTIONS = {
     "some keys": ({"key": {"exact": _EVEN_CUSTOMERS}}, lambda record: record.key.decode() in _EVEN_CUSTOMERS),
 }
 """The ``select`` field of each filter, and the records that it means."""
+_INTERRUPTIONS = ("worker killed", "worker killed", "cancelled")
+"""These meet a slow Redrive that has written its first records."""
 _DEFAULT_MAX_REPLAYS = 3
 _MOST_RUNS = 20
 _INCOMPLETE = 3
@@ -47,7 +51,7 @@ class CarelessRedrives(Subject):
         group=list_teams,
         span=_SPANS,
         select=(None, None, *_SELECTIONS),
-        way=(*WAYS, "command", "command", "worker", "worker"),
+        way=(*WAYS, "command", "command", "by topic", "twice at once", *_INTERRUPTIONS),
     )
     def redrive(self, group, span=None, select=None, way="manifest"):
         self._send(self.simulation.shop.teams[group], span, select, way)
@@ -97,14 +101,17 @@ class CarelessRedrives(Subject):
         return causes
 
     def _follow_advice(self, team, request, causes):
-        """Redrive again for as long as a failure advises that; returns the last `Ending`, and the overridden causes."""
-        simulation, meanwhile = self.simulation, self._kill_worker if request.way == "worker" else None
+        """Redrive again after a cancellation, or as a failure advises; returns the last `Ending`, and the overridden causes."""
+        simulation = self.simulation
+        meanwhile = partial(self._interrupt, request.way) if request.way in _INTERRUPTIONS else None
         for _ in range(_MOST_RUNS):
             ending, causes = simulation.requests.insist(request, causes, meanwhile)
+            meanwhile = None
+            if ending.phase == "Cancelled" and request.way == "cancelled":
+                continue
             if ending.phase != "Failed":
                 break
-            meanwhile, has_unroutable = None, any(not one.cause for one in simulation.letters.list_in_topic(team))
-            if "onUnroutable: Skip" in ending.words and has_unroutable:
+            if "onUnroutable: Skip" in ending.words and self._has_unroutable(team, request):
                 simulation.tallies["Redrives that an unroutable dead letter stopped"] += 1
                 spec = merge_patch(request.spec, {"redrive": {"onUnroutable": "Skip"}})
                 request = request._replace(spec=spec, command=(*request.command, "--skip-unroutable"))
@@ -116,17 +123,23 @@ class CarelessRedrives(Subject):
             simulation.violate(ENDS, f"{request}: {ending}")
         return ending, causes
 
+    def _has_unroutable(self, team, request):
+        """A Redrive that names no group also has no route for the dead letters of another origin."""
+        letters = self.simulation.letters.list_in_topic(team)
+        return any(not one.cause or (request.way == "by topic" and one.team.origin != team.origin) for one in letters)
+
     def _write_request(self, team, bounds, selection, way, max_replays):
+        source = {"topic": team.letters} if way == "by topic" else {"deadLettersOf": team.name}
         spec = {
             "mode": "Redrive",
-            "source": {"deadLettersOf": team.name, "range": bounds},
+            "source": source | {"range": bounds},
             "redrive": {
                 "format": self.simulation.shop.format,
                 "topics": [{"origin": team.origin}],
                 "maxReplays": max_replays,
             },
             "select": selection,
-            "pace": {"recordsPerSecond": 4} if way == "worker" else None,  # so that the worker dies halfway
+            "pace": {"recordsPerSecond": 4} if way in _INTERRUPTIONS else None,
         }
         flags = [f"--max-replays={max_replays}"] if max_replays else []
         return Request(merge_patch({}, spec), ("group", "redrive", team.name, *flags), way)
@@ -148,15 +161,15 @@ class CarelessRedrives(Subject):
             bounds["to"] = {"offset": end}
         return bounds, lambda letter: letter.partition == middle.partition and first <= letter.record.offset < end
 
-    def _kill_worker(self):
+    def _interrupt(self, how, attempt):
         simulation = self.simulation
         logs = [log for origin in simulation.shop.origins for log in simulation.kafka.topics[origin].partitions]
         ends = [log.end for log in logs]
-        for _ in range(10):
-            simulation.wait(0.5)
-            if [log.end for log in logs] != ends:
-                simulation.workers.end_pod(how="kill", then=0)
-                return
+        simulation.requests.wait_until(lambda: attempt.phase in ENDED or [log.end for log in logs] != ends)
+        if how == "worker killed":
+            simulation.workers.end_pod(how="kill", then=0)
+        elif attempt.phase not in ENDED:
+            simulation.command("replay", "cancel", attempt.key.name, "-n", "shop", ctrl_c=30)
 
     def _find_harms(self, team, is_chosen):
         """The dead letters that have come back wrongly, by the harm, after Kafka's next retention check."""

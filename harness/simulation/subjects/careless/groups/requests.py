@@ -36,12 +36,12 @@ _HARMS_OF_CAUSE = {
 }
 """What a user agrees to by overriding each cause of a refusal."""
 _FLAGS = {"ordering": "--accept-reordering", "onlyForward": "--only-forward"}
-_PAUSES = (*[0.5] * 4, *[2] * 10, *[10] * 10)
+_PAUSES = (*[0.5] * 8, *[2] * 8, *[10] * 10)
 ENDS = "a request completes, or is refused with an exception that lets it run"
 
 
 class Request(NamedTuple):
-    """A ``spec``, and the ``command`` that means the same. ``way`` is one of `WAYS`, or "worker" to kill the worker."""
+    """A ``spec``, and the ``command`` that means the same. ``way`` is one of `WAYS`, or of a Redrive's further ways."""
 
     spec: dict
     command: tuple
@@ -84,6 +84,11 @@ class CarelessRequests(Subject):
         self.simulation.operator.writes_left = None
         self.wait_until(lambda: self.simulation.operator.alive)
 
+    def await_ends(self, *attempts):
+        if not self.wait_until(lambda: all(attempt.phase in ENDED for attempt in attempts)):
+            self.simulation.violate(ENDS, [(attempt.spec, attempt.phase, attempt.words) for attempt in attempts])
+        self.await_operator()
+
     def choose_name(self):
         return f"request-{next(self._numbers)}"
 
@@ -98,16 +103,14 @@ class CarelessRequests(Subject):
             causes |= offered
 
     def run(self, name, request, causes=frozenset(), meanwhile=None):
-        """Make one attempt, and call ``meanwhile`` while its ReplayJob exists; returns its `Ending`."""
-        simulation = self.simulation
+        """Make one attempt, and call ``meanwhile`` with its Attempt if it creates one; returns its `Ending`."""
         result, attempt = self.create(name, request, causes)
         if attempt is None:
             return Ending("Refused" if result.exit_code == 1 else "Completed", result.output, result.exit_code)
+        twins = [self.create(f"twin-of-{name}", request, causes)[1]] if request.way == "twice at once" else []
         if meanwhile:
-            meanwhile()
-        if not self.wait_until(lambda: attempt.phase in ENDED):
-            simulation.violate(ENDS, f"{attempt.spec} is {attempt.phase}: {attempt.words}")
-        self.await_operator()
+            meanwhile(attempt)
+        self.await_ends(attempt, *twins)
         return Ending(attempt.phase, attempt.words, result and result.exit_code)
 
     def create(self, name, request, causes=frozenset()):

@@ -5,7 +5,6 @@ from contextlib import contextmanager
 from harness.simulation.subject import Subject, action, to_seconds
 from harness.simulation.subjects.careless.groups.requests import ENDS, WAYS, Ending, Request
 from harness.simulation.subjects.careless.groups.shop import list_teams
-from harness.simulation.subjects.replays.workers import ENDED
 from harness.simulation.subjects.standby.following import read_time
 
 _AGES = ("10m", "6h", "6h", "2d")
@@ -34,7 +33,7 @@ class CarelessRewinds(Subject):
             simulation.shop.write_orders(3)
             simulation.wait(simulation.consumers.tick_seconds)
 
-        def stop_later():
+        def stop_later(_):
             if group in simulation.consumers.list_running():
                 read_on()
                 simulation.consumers.stop(group=group, then=0)
@@ -77,8 +76,7 @@ class CarelessRewinds(Subject):
             simulation.wait(3)
             simulation.consumers.stop(group=group, then=0)
             simulation.shop.write_orders(6)
-            if not requests.wait_until(lambda: all(attempt.phase in ENDED for attempt in attempts)):
-                simulation.violate(ENDS, [attempt.words for attempt in attempts])
+            requests.await_ends(*attempts)
         ending = Ending(attempts[0].phase, "; ".join(attempt.words for attempt in attempts))
         requests.judge(request, ending, frozenset(), self._find_harms("+1", moves), is_counted=False)
 

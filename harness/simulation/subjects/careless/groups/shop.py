@@ -65,7 +65,7 @@ class Shop(Subject):
         always=True,
         when=lambda shop, **_: not shop.teams,
         neighbour=(None, "shares the dead-letter topic", *_NEIGHBOURS),
-        format=("Connect", "Connect", "Spring", "Streams", "SmallRye"),
+        format=("Connect", "Connect", "Spring", "Spring", "Streams", "SmallRye"),
         in_transactions=(False, False, True),
         retention=(None, "30d", "forever"),
         start=(None, None, None, "Latest"),
@@ -139,7 +139,8 @@ class Shop(Subject):
             key, flaw = b"customer-%d" % chance.randrange(CUSTOMERS), chance.choice((*CAUSES, None, None))
             headers = (("flaw", flaw),) if flaw else ()
             if chance.random() < 0.15:  # its producer has passed on the headers of a cart that once failed
-                _, _, headers, _ = write_dead_letter(self.format, "carts", 0, Record(7, key, b"", headers, 0, 0))
+                cart = Record(7, key, b"", headers, 0, 0)
+                _, _, headers, _ = write_dead_letter(self.format, "carts", 0, cart, group="checkout")
             order = NewRecord(key, b"%d" % number, headers, kafka.now_ms() - age * 1000)
             kafka.produce(origin, self.place_key(origin, key), order)
 
