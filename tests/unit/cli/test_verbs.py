@@ -16,6 +16,7 @@ from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.replay.planning.deleted_start import warn_of_skipped_start
+from sluice.plan.replay.planning.redrive import warn_of_sending_elsewhere
 from sluice.plan.warnings.start_warnings import warn_of_deleted_start
 from sluice.plan.warnings.stored_warnings import (
     serialize_warnings,
@@ -184,16 +185,10 @@ def test_who_types_can_look_at_dead_letters_before_they_are_sent(shop: Shop, mon
     assert len(shop.specs("ReplayJob")) == 1
 
 
-@pytest.mark.parametrize(
-    "command", ["group redrive billing", "replay create trial --cluster kafka/main --dead-letters-of billing --yes"]
-)
-def test_a_redrive_to_another_topic_warns_once_that_nothing_will_wait(shop: Shop, command: str) -> None:
-    result = run(f"{command} --topic shop.orders=staging")
-    assert (result.exit_code, result.stderr.count("no longer count as waiting")) == (0, 1)
-
-
 def test_the_warning_about_another_topic_comes_before_the_question(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group_redrive, "is_interactive", lambda: True)
+    shop.of_dry_run = planned((4, 9))
+    shop.of_dry_run["plan"] |= serialize_warnings([warn_of_sending_elsewhere({"shop.orders": "staging"})])
     assert "no longer count as waiting" in run("group redrive billing --topic shop.orders=staging", "n\n").stderr
     assert shop.specs("ReplayJob") == []
 

@@ -52,7 +52,8 @@ async def test_a_standby_that_opens_as_it_is_keeps_the_first_waiting_offset(worl
     await start_standby(world)
     await follow(world)
     await take_over(world, "Failover", openNow=f"{read_standby(world)['id']}/INC-1")
-    assert (await redrive_waiting(world))[0] == [4, 5]
+    # Its offsets aren't translated exactly, so Sluice can't rule out that earlier ones wait again.
+    assert (await redrive_waiting(world, accept=["WaitingAgain"]))[0] == [4, 5]
 
 
 @story

@@ -11,6 +11,7 @@ from typing import Final
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_marks import COUNT_HEADER, parse_replay_count
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
+from sluice.api.replay_redrive import OnUnroutable
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.batch_walk import walk_ranges
 from sluice.kafka.errors import KafkaRefusedError
@@ -80,7 +81,8 @@ class RangeSampler:
         counts = (parse_replay_count(value or b"") for name, value in headers if name == COUNT_HEADER.encode())
         origin = find_failure(redrive.format, headers).origin
         has_route = origin is not None and any(route.origin == origin.topic for route in redrive.topics)
-        return has_route and max(counts, default=0) < redrive.max_replays
+        is_skipped = not has_route and redrive.on_unroutable is OnUnroutable.SKIP
+        return not is_skipped and max(counts, default=0) < redrive.max_replays
 
     async def read_oldest(self) -> dict[int, int]:
         """The timestamp that the first dated copy from each partition gets, or -1 if only undated ones were found.
