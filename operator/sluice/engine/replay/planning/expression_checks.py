@@ -100,8 +100,9 @@ async def warn_of_frozen_expressions(
 ) -> list[ReplayWarning]:
     """The same for all topics of a plan, which lacks these warnings if an earlier release made it."""
     parts = list(zip(split_by_source(job), frozen, strict=False))
+    names_topic = len(job.spec.parts) > 1
     return [
         warning
         for part, schemas in parts
-        for warning in await warn_of_expressions(context, part, schemas, names_topic=len(job.spec.parts) > 1)
+        for warning in await warn_of_expressions(context, part, schemas, names_topic=names_topic)
     ]

@@ -1,5 +1,6 @@
 """Completes a plan by samples of keys: infers its partitioners, and finds keys that it would put in two partitions."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -176,9 +177,9 @@ def list_grown_targets(
     is_chosen = spec.mode is not Mode.COPY or spec.target.partitioning is TargetPartitioning.EXPLICIT
     if is_chosen or find_warnings(plan, WarningCode.KEYS_SPLIT, *_CONTINUED):
         return []
-    grown = []
+    grown, counts = [], Counter(one.topic for one in plan.partitions)
     for topic in topic_plans(spec, plan):
-        planned = sum(one.topic in (None, topic.source) for one in plan.partitions)
+        planned = counts[None] + counts[topic.source]
         of_source = len(sources[topic.source].partitions) if topic.source in sources else planned
         if topic.target in targets and len(targets[topic.target].partitions) > (topic.target_partitions or of_source):
             grown.append(topic.target)
