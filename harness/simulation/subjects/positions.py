@@ -38,6 +38,7 @@ class Watched:
         old: the partitions that existed before the object.
         known: those that existed when it was first ready; None until then.
         had: the last offset in each partition, of those that Sluice has had the time to see.
+        expired: those of them that Kafka has let expire, with their last values.
         lost_at: when an offset vanished that the group hasn't got back.
         attended: seconds for which the operator could look after the group.
     """
@@ -46,6 +47,7 @@ class Watched:
     old: set
     known: set | None = None
     had: dict = field(default_factory=dict)
+    expired: dict = field(default_factory=dict)
     lost_at: dict = field(default_factory=dict)
     attended: float = 0.0
     duties: dict = field(default_factory=dict)
@@ -208,6 +210,7 @@ class Positions(Subject):
             if change.kind != "offset" or change.subject[0] != name or (log := self._find(change.subject[1:])) is None:
                 continue
             partition = _identify(log)
+            self._check_expiry(name, watched, log, change)
             since = watched.lost_at.pop(partition, change.time) - 60
             if change.after is None:
                 watched.lost_at[partition] = change.time
@@ -236,6 +239,19 @@ class Positions(Subject):
             ):
                 details = f"Sluice has committed {change.after} in {log.place}, which ends at {log.end}"
                 self._demand(watched, "a group with from: Latest gets no old records without being told", details, told)
+
+    def _check_expiry(self, name, watched, log, change):
+        """In place of an offset that it has seen expire, Sluice commits only one that the group has had."""
+        partition = _identify(log)
+        has_expired = watched.expired.pop(partition, None) is not None
+        if change.after is None and change.cause == "expiry" and partition in watched.had:
+            watched.expired[partition] = change.before
+        if not has_expired or change.after is None or change.principal != OPERATOR_PRINCIPAL:
+            return
+        earlier = (one for one in self.simulation.kafka.journal if one.kind == "offset" and one.time < change.time)
+        if not any(one.subject == change.subject and one.after == change.after for one in earlier):
+            details = f"group {name}: Sluice has committed {change.after} in {log.place}"
+            self.simulation.violate("no start position replaces an offset that has expired", details)
 
     def _check_deletions(self, changes):
         """Sluice's own deletions of records that it has moved a group over."""

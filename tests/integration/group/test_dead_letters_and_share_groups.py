@@ -36,6 +36,9 @@ async def message(here: World, key: Key, type_: str) -> str:
     return str(next(one["message"] for one in (await here.status(key))["conditions"] if one["type"] == type_))
 
 
+COMMITTED = {"share.isolation.level": "read_committed"}
+
+
 async def has_settings(here: World, group: str, expected: Mapping[str, str]) -> None:
     async def equal() -> bool:
         config = (await here.admin.each_group_config({group: list(FIELDS)})).all()[group]
@@ -235,7 +238,7 @@ async def test_a_share_group_follows_the_start_position_and_delivery_limit_in_it
         "topics": [jobs],
         "startPosition": {"from": "Latest"},
         "type": "Share",
-        "share": {"deliveryCountLimit": 2, "lockDuration": "45s", "maxLocks": 100, "isolationLevel": "ReadCommitted"},
+        "share": {"deliveryCountLimit": 2, "lockDuration": "45s", "maxLocks": 100},
         "deadLetters": {"topic": dlq, "maxRecords": 0},
         "lagObjective": {"maxRecords": 2},
     }
@@ -288,12 +291,12 @@ async def test_a_share_group_follows_the_start_position_and_delivery_limit_in_it
     await here.admin.alter_group_config(name, {"share.isolation.level": "read_uncommitted"})
     await here.apply("ConsumerGroup", name, {"topics": [jobs], "type": "Share", "startPosition": {"from": "Client"}})
     await here.settle(key)
-    await has_settings(here, name, {})
+    await has_settings(here, name, COMMITTED)
     await here.admin.alter_group_config(name, {"share.delivery.count.limit": "3"})
     await here.settle(key)
-    await has_settings(here, name, {"share.delivery.count.limit": "3"})
+    await has_settings(here, name, {"share.delivery.count.limit": "3"} | COMMITTED)
     assert total(here, "dead_letters") is None
-    assert {"shareSettings", "deadLetters"}.isdisjoint(await here.status(key))
+    assert "deadLetters" not in await here.status(key)
 
 
 async def test_settings_that_kafka_rejects_or_would_ignore_are_reported_and_the_others_are_applied(here: World) -> None:
@@ -313,7 +316,9 @@ async def test_settings_that_kafka_rejects_or_would_ignore_are_reported_and_the_
     assert "doesn't start with 'dlq.'" in await message(here, key, APPLIED)
     await here.apply("ConsumerGroup", name, spec)
     await here.settle(key)
-    await has_settings(here, name, {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"})
+    await has_settings(
+        here, name, {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"} | COMMITTED
+    )
 
 
 async def test_an_object_whose_type_differs_from_its_kafka_group_is_rejected(here: World) -> None:

@@ -22,7 +22,7 @@ def test_members_that_have_never_committed_are_warned_of_a_topic_that_is_created
         assert "customers-0, customers-1 appeared" in warnings["StartNotSet"]
 
 
-def test_after_an_expiry_latest_skips_no_records_that_are_kept_for_the_group():
+def test_after_an_expiry_latest_skips_no_records():
     with story("positions", 1) as simulation:
         simulation.positions.keep_orders_for(name=SHIPPING)
         for name in (SHIPPING, INVOICES):
@@ -32,13 +32,9 @@ def test_after_an_expiry_latest_skips_no_records_that_are_kept_for_the_group():
         simulation.faults.skip(time="8d", then=90)
 
         offsets = simulation.consumers.get_offsets
-        assert offsets(SHIPPING) == {(ORDERS, 0): 0, (ORDERS, 1): 0, (CUSTOMERS, 0): 2, (CUSTOMERS, 1): 2}
-        assert offsets(INVOICES) == {(ORDERS, 0): 2, (ORDERS, 1): 2}
+        assert offsets(SHIPPING) == {(ORDERS, 0): 0, (ORDERS, 1): 0, (CUSTOMERS, 0): 0, (CUSTOMERS, 1): 0}
+        assert offsets(INVOICES) == {(ORDERS, 0): 0, (ORDERS, 1): 0}
         assert [log.start for log in simulation.kafka.topics[ORDERS].partitions] == [0, 0]
-        assert (
-            "no committed offset in orders-0, orders-1, where records"
-            in list_warnings(simulation, SHIPPING)["NoOffset"]
-        )
 
 
 def test_a_first_start_at_latest_skips_records_also_where_they_are_kept_for_the_group():
@@ -110,7 +106,7 @@ def test_offsets_that_expire_again_before_the_next_scan_are_reported_again():
         simulation.positions.write_to_one_partition(name=ORDERS, partition=0)
         simulation.faults.skip(time="40d")
         notices = simulation.find_notices(to_group_key(INVOICES))
-        assert [one.reason for one in notices if one.type == "Warning"].count("OffsetsLost") == 2
+        assert [one.reason for one in notices if one.type == "Warning"].count("OffsetsRestored") == 2
 
 
 def test_offsets_that_expire_before_a_snapshot_has_them_are_reported():
@@ -119,10 +115,10 @@ def test_offsets_that_expire_before_a_snapshot_has_them_are_reported():
         simulation.consumers.start(name=SHIPPING, commits="60s", client="java")
         simulation.topics.produce(name=ORDERS, age="undated", keys=True)
         simulation.consumers.stop(name=SHIPPING, then=35)
-        simulation.positions.take_right(topic=ORDERS)
+        simulation.faults.stop_operator()
         simulation.faults.skip(time="8d")
-        simulation.positions.give_permissions_back(then=90)
-        assert "its newest snapshot doesn't contain them" in list_warnings(simulation, SHIPPING)["OffsetsLost"]
+        simulation.faults.mend(then=90)
+        assert "Sluice has no copy of them" in list_warnings(simulation, SHIPPING)["OffsetsLost"]
 
 
 @pytest.mark.parametrize("start", ["Latest", "Client"])

@@ -90,6 +90,8 @@ class UserAcls(Subject):
         files = read_secret(credentials.secret)
         servers = json.loads(files["librdkafka.json"])["bootstrap.servers"]
         cluster.require(key, servers.endswith(f":{PORTS[listener]}"), _CONNECTS, f"it connects to {servers}")
+        reset = json.loads(files["librdkafka.json"]).get("auto.offset.reset")
+        cluster.require(key, reset == "earliest", "a User's consumers start at the first record", reset)
         if is_mounted:
             paths = re.findall(rf"{_MOUNT}[/:]([\w.]+)", files.get("client-files.properties", ""))
             cluster.require(key, paths and set(paths) <= files.keys(), _CONNECTS, f"its configuration names {paths}")

@@ -113,6 +113,7 @@ class FailingGroups(Subject):
         spec = {"clusterRef": CLUSTER_REF, "type": "Share", "topics": [name], "deadLetters": {"topic": letters}}
         always = _FOREIGN_SETTING | {
             "share.auto.offset.reset": "earliest",
+            "share.isolation.level": "read_committed",
             "errors.deadletterqueue.topic.name": letters,
         }
         for fields, settings in (_SHARE_SETTINGS[first], _SHARE_SETTINGS[later]):

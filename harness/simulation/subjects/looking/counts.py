@@ -44,7 +44,18 @@ class Counts(Subject):
     def show(self, name, view, meanwhile=None):
         """A view for people, of which only what all commands promise is checked."""
         if "group show" not in view or f"of-{name}" in self.simulation.kafka.groups:
-            self.simulation.person.run(name, meanwhile, *view.format(name).split())
+            look = self.simulation.person.run(name, meanwhile, *view.format(name).split())
+            if "group show" in view and look.code == 0 and look.is_still:
+                self._check_deleted(name, look)
+
+    def _check_deleted(self, name, look):
+        """A single deleted offset may have been a transaction marker."""
+        group = self.simulation.kafka.groups.get(f"of-{name}")
+        offsets = group.offsets if group else {}
+        gaps = [start - offsets.get((name, number), start) for number, (start, _, _) in enumerate(look.after.spans)]
+        is_shown = "deleted before the group read them" in " ".join(look.result.stdout.split())
+        if offsets and is_shown != (max(gaps) > 1):
+            self.simulation.violate("group show says when unread records were deleted", f"{gaps} in {look}")
 
     @action(4, always=True, name=NAMES, meanwhile=MEANWHILE)
     def list_groups(self, name, meanwhile=None):

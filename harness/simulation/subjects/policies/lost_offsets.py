@@ -9,7 +9,7 @@ from sluice.api.objects import Key
 
 _NO_REPEATS = "Sluice by itself never has a group repeat records of an AtMostOnce topic"
 _TO_THE_END = "in an AtMostOnce topic, a group without offsets goes to the end, and a Warning says why"
-_AS_USUAL = "a group without offsets gets its saved ones, or else its start position"
+_AS_USUAL = "a group without offsets gets its saved ones"
 _PERSON = "a group waits for a person if it may neither repeat nor skip records"
 _SAVED, _READ, _END = 1, 3, 5
 """The group's offset at its last snapshot, its last commit, and the end of each partition."""
@@ -56,7 +56,7 @@ class LostOffsets(Subject):
         offsets = {kafka.groups[key.name].offsets.get(place) if key.name in kafka.groups else None for place in lost}
         details = f"{key.name} had read up to {_READ}, and is at {offsets}: {simulation.get_condition(key)}"
         if delivery != "AtMostOnce":
-            if offsets != {_SAVED if protection != "none" else _END if start == "Latest" else 0}:
+            if offsets != {_SAVED}:
                 simulation.violate(_AS_USUAL, details)
         elif any(offset is not None and offset < _READ for offset in offsets):
             simulation.violate(_NO_REPEATS, details)

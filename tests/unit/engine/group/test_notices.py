@@ -120,10 +120,11 @@ async def test_failing_snapshots_are_an_event_and_a_restore_from_an_old_one_is_a
     for _ in range(3):
         await scan_later(world, key, days=10)
     lose_offsets(world)
+    world.restart()
     await scan_later(world, key, seconds=15)
-    assert world.reasons == ["KafkaRefused", "OffsetsRestored"]
+    assert world.reasons[:2] == ["KafkaRefused", "OffsetsRestored"]
     assert world.condition(key, "OffsetsKept") == ("False", "OffsetsRestored")
-    assert "The snapshot is 30 days old" in world.message(key, "OffsetsKept")
+    assert "These offsets are 30 days old" in world.message(key, "OffsetsKept")
 
 
 async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(world):
@@ -153,8 +154,8 @@ async def test_dead_letters_are_counted_where_sluice_may_not_read_the_ledger(wor
     assert world.condition(key, "DeadLettersWithinLimit") == ("False", "TooManyDeadLetters")
 
 
-async def test_a_single_offset_that_expires_without_snapshots_is_reported(world):
+async def test_a_single_offset_that_expires_without_snapshots_is_restored(world):
     key = await put_stopped_group(world, snapshots=None)
     lose_offsets(world, B)
     await scan_later(world, key, minutes=2)
-    assert (world.offsets["g"][B], world.reasons) == (100, ["NoOffset"])
+    assert (world.offsets["g"][B], world.reasons) == (READ[B], ["OffsetsRestored"])

@@ -64,6 +64,7 @@ async def test_an_operator_killed_after_any_effect_of_a_restore_commits_no_start
 @pytest.mark.parametrize("denied", [False, True])
 async def test_no_start_position_is_committed_while_snapshots_can_not_be_read(world: World, denied: bool) -> None:
     key = await put_expired_group(world)
+    world.restart()
     if denied:
         acl = world.deny("Read", "Topic", TOPIC)
     else:
@@ -168,13 +169,6 @@ async def test_a_topic_that_was_created_again_is_read_from_its_start(world: Worl
     assert (world.offsets["g"], world.reasons) == ({A: 0, B: 0}, ["TopicRecreated"])
 
 
-async def test_without_snapshots_a_group_starts_again_as_ever_and_an_event_says_so(world: World) -> None:
-    key = await put_expired_group(world, snapshots=None)
-    await world.settle(key)
-    await scan_later(world, key, seconds=15)
-    assert (world.offsets["g"], world.reasons) == ({A: 100, B: 100}, ["OffsetsLost"])
-
-
 async def test_a_partition_that_never_had_an_offset_costs_no_read(world: World) -> None:
     commit(world, {A: 5})
     key = put_group(world, startPosition={"from": "Client"})
@@ -216,8 +210,10 @@ async def test_a_loss_is_told_though_kafka_has_no_snapshot_of_the_schedule(world
         world.deny("Write", "Topic", TOPIC)
     key = await put_expired_group(world)
     world.kafka.delete_topic(TOPIC)
+    world.restart()
     await world.settle(key)
-    assert world.reasons == ([] if stored_once else ["KafkaRefused"]) + ["OffsetsLost"]
+    assert "OffsetsLost" in world.reasons
+    assert "g" not in world.offsets
 
 
 async def test_a_group_that_can_not_be_looked_at_no_longer_claims_to_be_protected(world: World) -> None:

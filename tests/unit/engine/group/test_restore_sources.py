@@ -24,7 +24,7 @@ async def test_offsets_that_expire_right_after_a_rewind_are_restored_as_it_left_
     world.restart()
     await world.settle(key)
     assert world.offsets["g"] == {A: offset, B: 7}
-    assert "and the Rewinds that followed it" in world.status(key)["snapshots"]["lastLoss"]
+    assert "and later offsets" in world.status(key)["snapshots"]["lastLoss"]
 
 
 async def test_a_rewind_that_was_undone_stays_undone(world: World) -> None:

@@ -24,6 +24,7 @@ from sluice.plan.kafka_types import ConfigValue
 from tests.unit.engine.group.groups import make_group_world
 
 RESET, DELIVERIES = "share.auto.offset.reset", "share.delivery.count.limit"
+COMMITTED = {"share.isolation.level": "read_committed"}
 
 
 @pytest.fixture
@@ -59,17 +60,17 @@ async def test_a_kafka_without_a_setting_gets_the_others_and_the_condition_names
     assert (told.status, told.reason) == ("False", "Unsupported")
     assert told.message.startswith("spec.deadLetters has no effect")
     assert "upgrade to Kafka 4.4" in told.message
-    assert world.kafka.group_configs["g"] == {RESET: "earliest", DELIVERIES: "3"}
+    assert world.kafka.group_configs["g"] == {RESET: "earliest", DELIVERIES: "3"} | COMMITTED
 
 
 async def test_a_setting_is_removed_with_its_field_though_the_operator_died_when_it_set_it(world: World) -> None:
-    world.kafka.set_group_config("g", {"share.isolation.level": "read_committed"})
+    world.kafka.set_group_config("g", {"share.partition.max.record.locks": "100"})
     world.kafka.after_write = lose_connection
     assert isinstance(await step(world, share={"deliveryCountLimit": 3}), KafkaUnreachableError)
     assert isinstance(await step(world), KafkaUnreachableError)
     world.kafka.after_write = None
     assert (await step(world)).status == "True"
-    assert world.kafka.group_configs["g"] == {RESET: "earliest", "share.isolation.level": "read_committed"}
+    assert world.kafka.group_configs["g"] == {RESET: "earliest", "share.partition.max.record.locks": "100"} | COMMITTED
 
 
 async def test_settings_in_another_kafka_are_not_sluices_to_remove(world: World) -> None:
@@ -88,7 +89,7 @@ async def test_a_read_only_cluster_is_told_what_would_be_set(world: World) -> No
 
 async def test_members_that_came_first_start_at_the_end_if_the_spec_says_so(world: World) -> None:
     await step(world, startPosition={"from": "Latest"})
-    assert world.kafka.group_configs["g"] == {RESET: "latest"}
+    assert world.kafka.group_configs["g"] == {RESET: "latest"} | COMMITTED
 
 
 def test_an_upgrade_that_is_not_finalized_loses_dead_letters() -> None:

@@ -55,6 +55,7 @@ async def test_metadata_that_is_too_large_costs_no_snapshot_and_its_loss_is_repo
     monkeypatch.setattr(group_snapshots, "_MOST_METADATA_BYTES", 20)
     key = await put_idle_group(world)
     lose_offsets(world)
+    world.restart()
     await scan_later(world, key, seconds=15)
     assert (world.offsets["g"], read_metadata(world.kafka, "g")) == ({A: 5, B: 7}, {})
     assert "was too large for snapshot" in world.status(key)["snapshots"]["lastLoss"]

@@ -106,13 +106,6 @@ async def test_many_groups_share_requests_and_a_new_operator_reads_nothing(world
     assert (world.snapshots.reads, world.snapshots.writes) == (1, 3)
 
 
-async def test_a_group_without_snapshots_never_touches_their_topic(world: World) -> None:
-    key = put_group(world, "new", snapshots=None)
-    await world.settle(key)
-    assert (world.snapshots.reads, world.snapshots.writes) == (0, 0)
-    assert "snapshots" not in world.status(key)
-
-
 async def test_they_survive_kubernetes_and_stay_in_their_namespace(world: World) -> None:
     key = put_group(world)
     await world.settle(key)

@@ -117,7 +117,7 @@ async def test_a_scheduled_snapshot_leaves_the_last_request_answered(world):
     assert (status["request"], status["requested"], len(status["kept"])) == ("now", "g-20261124t001000z-manual", 3)
 
 
-async def test_activity_is_noted_before_the_next_snapshot_but_only_with_members_and_a_schedule(world):
+async def test_activity_is_noted_before_the_next_snapshot_but_only_with_members(world):
     keys = [
         put_group(world, "busy"),
         put_group(world, "idle"),
@@ -132,7 +132,7 @@ async def test_activity_is_noted_before_the_next_snapshot_but_only_with_members_
         commit(world, {A: 6}, key.name)
     world.now += timedelta(minutes=2)
     await world.settle(*keys)
-    assert ["activeAt" in world.status(key)["snapshots"] for key in keys] == [True, False, False]
+    assert ["activeAt" in world.status(key)["snapshots"] for key in keys] == [True, False, True]
 
 
 async def test_later_activity_is_written_only_together_with_a_snapshot(world):

@@ -47,13 +47,13 @@ async def test_a_group_begins_in_another_kafka_as_for_the_first_time(world: Worl
     assert world.status(key)["clusterId"] == "another"
 
 
-async def test_an_idle_partition_whose_offset_has_expired_is_no_new_one(world: World) -> None:
+async def test_an_idle_partition_whose_offset_has_expired_skips_nothing(world: World) -> None:
     key = group(world)
     await world.settle(key)
     lose_offsets(world, A1)
     fill(world, A1, 9)
     await world.settle(key)
-    assert world.offsets["g"] == {A0: 7, A1: 9}
+    assert world.offsets["g"] == {A0: 7, A1: 7}
 
 
 async def test_an_idle_partition_of_a_group_that_was_found_running_is_no_new_one(world: World) -> None:

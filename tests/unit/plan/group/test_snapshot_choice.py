@@ -45,7 +45,7 @@ def taken(minutes: float, offset: int = 250, group: str = "billing") -> Snapshot
 AT_TEN = GroupSnapshotAt(group="billing", time=TEN)
 
 
-@given(st.text(min_size=1, max_size=1000), st.sampled_from([SnapshotCause.SCHEDULE, SnapshotCause.MANUAL]))
+@given(st.text(min_size=1, max_size=1000), st.sampled_from(sorted({*SnapshotCause} - {SnapshotCause.REWIND})))
 def test_a_name_tells_group_time_and_cause_whatever_the_group_is_called(group: str, cause: SnapshotCause) -> None:
     name = make_snapshot_name(group, TEN, cause)
     assert (parse_snapshot_stem(name), snapshot_time(name), snapshot_cause(name)) == (snapshot_stem(group), TEN, cause)

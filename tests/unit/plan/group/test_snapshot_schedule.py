@@ -55,5 +55,6 @@ def test_a_status_without_the_groups_last_activity_takes_it_from_the_newest_snap
 
 def test_the_oldest_manual_and_scheduled_snapshots_are_surplus_each_by_their_own_limit():
     manual, scheduled = list_names(SnapshotCause.MANUAL, MANUAL_KEPT + 1), list_names(SnapshotCause.SCHEDULE, 4)
-    assert surplus_snapshots([*scheduled, *manual], SnapshotSchedule(keep=2)) == [manual[0], *scheduled[:2]]
-    assert surplus_snapshots([*scheduled, *manual], None) == [manual[0]]
+    status = SnapshotsStatus(cluster_id="here", kept=[*scheduled, *manual])
+    assert surplus_snapshots(status, SnapshotSchedule(keep=2)) == [manual[0], *scheduled[:2]]
+    assert surplus_snapshots(status, None) == [manual[0]]
