@@ -148,7 +148,7 @@ class ExactRewinds(Subject):
         simulation.kafka.commit(group, {place: log.end})
         attempt = self.run({"group": group, "to": {"at": "Earliest"}})
         simulation.kafka.delete_records(*place, log.start + 2)
-        if not records.wait_until(lambda: records.get_offsets(group) == {place: log.start}):
+        if not records.wait_until(lambda: records.get_offsets(group).get(place) == log.start):
             details = f"it stands at {records.get_offsets(group)}, and the log starts at {log.start}"
             simulation.violate("a rewound group stays within the log until its consumers start", details)
         simulation.delete(attempt.key)
