@@ -27,6 +27,7 @@ from sluice.cli.usage_errors_and_suggestions import (
 )
 from sluice.kube.client import Kube
 from sluice.plan.group.start_positions import group_id
+from sluice.plan.text import format_count
 from sluice.plan.warnings.stored_warnings import (
     find_warnings,
 )
@@ -64,11 +65,20 @@ def run_rewind(
     if request.dry_run:
         return print_trial(trial)
     if yes or not asks_about_skips(trial):  # that question includes the warnings
+        _print_move_back(trial)
         print_warnings(map(add_flag_names, list_plan_warnings(trial)))
     code = create_and_follow(request, namespace, context, yes=yes)
     if code == 0 and _list_member_warnings(trial):
         typer.echo("you can start the group's consumers again", err=True)
     return code
+
+
+def _print_move_back(trial: ReplayJob) -> None:
+    """A command that was meant to skip a record moves the group back if the group has read on in the meantime."""
+    plan = trial.status.rewind
+    if plan is not None and plan.backward:
+        distance = format_count(plan.backward, "offset")
+        typer.echo(f"this Rewind moves the group back by {distance}, so it reads those records again", err=True)
 
 
 def _list_member_warnings(trial: ReplayJob) -> list[str]:
