@@ -48,9 +48,9 @@ def test_the_suggested_redrive_sends_the_matches_that_still_wait(team, reader):
     assert team.count_sent() == Counter([b"0", b"1", b"2"])
 
 
-def test_a_search_with_a_start_warns_that_its_redrive_repeats_dead_letters(reader):
+def test_a_search_with_a_start_also_leads_only_to_waiting_dead_letters(reader):
     told = reader.run(f"{SEARCH} --from 1")
-    assert "even those that were already sent or given up" in told
+    assert "the matching dead letters that are still waiting" in told
     assert "--dead-letters-of parcels --from 1 " in told
 
 

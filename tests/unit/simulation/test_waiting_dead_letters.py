@@ -10,7 +10,7 @@ from harness.simulation.kafka import NewRecord
 from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 from harness.simulation.subjects.contracts.model import list_records
-from harness.simulation.subjects.replays.episodes import KEEP, run_replay
+from harness.simulation.subjects.replays.episodes import KEEP, apply_topic, run_replay
 from harness.simulation.subjects.replays.workers import ENDED, ReplayWorkers
 from sluice.api.objects import Key
 from sluice.worker.selection.recording_limit import RecordingLimit
@@ -123,6 +123,20 @@ def test_exhausted_dead_letters_keep_the_alert_on_until_a_higher_limit_sends_the
     assert "--max-replays" in told
     assert count_values(simulation, "orders") == once_each(0, 1, 2)
     assert count_waiting(reader) == 0
+
+
+@pytest.mark.parametrize(("on_invalid", "exit_code", "waiting"), [("Skip", 3, 1), ("DeadLetter=refunds", 0, 0)])
+def test_an_invalid_dead_letter_waits_unless_it_was_moved(simulation, reader, on_invalid, exit_code, waiting):
+    apply_topic(
+        simulation, "checked", {"partitions": 2, "schema": {"format": "JSONSchema", "definition": '{"maximum": 5}'}}
+    )
+    fail(simulation, letter(1), letter(9), letter(2))
+    flags = f"--topic orders=checked --on-invalid {on_invalid}"
+
+    reader.follow(reader.run(f"{CREATE.format('valid')} {flags}"), "replay watch", exit_code=exit_code)
+
+    assert count_values(simulation, "checked") == once_each(1, 2)
+    assert count_waiting(reader) == waiting
 
 
 def test_the_same_manifest_with_a_higher_limit_sends_the_exhausted_dead_letters(simulation):
