@@ -84,11 +84,13 @@ class LetterBook(Subject):
         return [letter for letter in self.all if letter.team == team and letter.is_waiting]
 
     def collect_deliveries(self):
-        """Enter the copies that have arrived since the last call; returns each after its `Letter`."""
-        found = []
-        for origin in self.simulation.shop.origins:
-            for log in self.simulation.kafka.topics[origin].partitions:
-                found += [(self._find_letter(record), (*log.place, record)) for record in log.records()]
+        """Enter the copies that have arrived since the last call, even deleted ones; returns each after its `Letter`."""
+        kafka, origins = self.simulation.kafka, self.simulation.shop.origins
+        batches = [(log.place, log.records()) for origin in origins for log in kafka.topics[origin].partitions]
+        batches += [
+            (one.subject, one.records) for one in kafka.journal if one.kind == "remove" and one.subject[0] in origins
+        ]
+        found = [(self._find_letter(record), (*place, record)) for place, records in batches for record in records]
         new = [(letter, copy) for letter, copy in found if letter and copy not in letter.deliveries]
         for letter, copy in new:
             letter.deliveries.append(copy)

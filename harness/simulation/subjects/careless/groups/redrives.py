@@ -101,7 +101,7 @@ class CarelessRedrives(Subject):
         return causes
 
     def _follow_advice(self, team, request, causes):
-        """Redrive again after a cancellation, or as a failure advises; returns the last `Ending`, and the overridden causes."""
+        """Redrive again after a cancellation, or as a failure advises; returns what `insist` last did."""
         simulation = self.simulation
         meanwhile = partial(self._interrupt, request.way) if request.way in _INTERRUPTIONS else None
         for _ in range(_MOST_RUNS):
