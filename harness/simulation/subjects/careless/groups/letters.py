@@ -84,12 +84,11 @@ class LetterBook(Subject):
         return [letter for letter in self.all if letter.team == team and letter.is_waiting]
 
     def collect_deliveries(self):
-        """Enter the copies that have arrived since the last call, even deleted ones; returns each after its `Letter`."""
+        """Enter the new copies, even if retention has deleted them; returns each after its `Letter`."""
         kafka, origins = self.simulation.kafka, self.simulation.shop.origins
         batches = [(log.place, log.records()) for origin in origins for log in kafka.topics[origin].partitions]
-        batches += [
-            (one.subject, one.records) for one in kafka.journal if one.kind == "remove" and one.subject[0] in origins
-        ]
+        removals = (change for change in kafka.journal if change.kind == "remove" and change.subject[0] in origins)
+        batches += [(change.subject, change.records) for change in removals]
         found = [(self._find_letter(record), (*place, record)) for place, records in batches for record in records]
         new = [(letter, copy) for letter, copy in found if letter and copy not in letter.deliveries]
         for letter, copy in new:

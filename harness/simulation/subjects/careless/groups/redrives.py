@@ -176,13 +176,11 @@ class CarelessRedrives(Subject):
         simulation, harms = self.simulation, defaultdict(list)
         delivered = simulation.letters.collect_deliveries()
         for letter, (topic, partition, copy) in delivered:
-            earlier = [
-                one for one in simulation.kafka.find_partition(topic, partition).records() if one.offset < copy.offset
-            ]
-            newer = [one for one in earlier if one.key == copy.key and int(one.value) > int(copy.value)]
-            is_evident = any(
-                one.timestamp > copy.timestamp and "sluice-replay-job" not in dict(one.headers) for one in newer
-            )
+            records = simulation.kafka.find_partition(topic, partition).records()
+            earlier = [one for one in records if one.offset < copy.offset and one.key == copy.key]
+            newer = [one for one in earlier if int(one.value) > int(copy.value)]
+            of_producers = [one for one in newer if "sluice-replay-job" not in dict(one.headers)]
+            is_evident = any(one.timestamp > copy.timestamp for one in of_producers)
             facts = {
                 "repeated": len(letter.deliveries) > 1 or letter.is_dismissed,
                 "taken": letter.team != team,
@@ -200,8 +198,9 @@ class CarelessRedrives(Subject):
         return harms
 
     def _check_exit_code(self, team, ending, left):
-        """Either code is right if only the dead letters of other groups are left."""
-        is_alone = all(one.team == team or not one.is_waiting for one in self.simulation.letters.list_in_topic(team))
-        if ending.exit_code not in ({_INCOMPLETE} if left else {0} if is_alone else {0, _INCOMPLETE}):
+        """Either code is right if another group has dead letters that can't be sent, because they may look alike."""
+        others = [one for one in self.simulation.letters.list_in_topic(team) if one.team != team and one.is_waiting]
+        is_unclear = any(not one.cause or one.replays >= _DEFAULT_MAX_REPLAYS for one in others)
+        if ending.exit_code not in ({_INCOMPLETE} if left else {0, _INCOMPLETE} if is_unclear else {0}):
             check = "a command exits with 3 if it couldn't send a dead letter, and otherwise with 0"
             self.simulation.violate(check, f"{left} are left: {ending}")
