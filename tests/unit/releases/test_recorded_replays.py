@@ -41,6 +41,17 @@ def make_twin(manifest):
 TWINS = [case for case in REPLAYS if make_twin(read_lines(case.values[0], "replays")[case.values[1]]["manifest"])]
 
 
+def is_unstated_skip(manifest):
+    """Whether this is the skip of a poison record in the manual of 0.5.0, which had no ``onlyForward``."""
+    rewind = manifest["spec"].get("rewind", {})
+    return "offset" in rewind.get("to", {}) and "onlyForward" not in rewind
+
+
+UNSTATED_SKIPS = [
+    case for case in REPLAYS if is_unstated_skip(read_lines(case.values[0], "replays")[case.values[1]]["manifest"])
+]
+
+
 @pytest.fixture
 def replay(version, index):
     return read_lines(version, "replays")[index]
@@ -115,6 +126,8 @@ def test_the_same_records_get_a_plan_with_the_same_hash(replay, states, key):
     manifest = copy.deepcopy(replay["manifest"])
     if manifest["spec"].get("target", {}).get("partitioning") == "ByKey":
         manifest["spec"]["accept"] = ["KeysSplit"]  # the recorded topics' keys follow no partitioner
+    if is_unstated_skip(manifest):
+        manifest["spec"]["rewind"]["onlyForward"] = True
     with continue_state(states["before"]) as simulation:
         simulation.wait(2)
         simulation.loop.jump(replay["appliedAt"] - simulation.now)
@@ -124,7 +137,18 @@ def test_the_same_records_get_a_plan_with_the_same_hash(replay, states, key):
         assert read_plan_hash(wait_for_phase(simulation, key, "AwaitingApproval")) == replay["planHash"]
 
 
-@pytest.mark.parametrize(("version", "index"), REPLAYS)
+@pytest.mark.parametrize(("version", "index"), UNSTATED_SKIPS)
+def test_an_approved_skip_that_does_not_state_its_direction_is_refused_and_moves_nothing(states, key):
+    with continue_state(states["approved"]) as simulation:
+        before = read_users_data(simulation)
+
+        status = wait_for_phase(simulation, key, "Refused")
+
+        assert "set spec.rewind.onlyForward" in status["conditions"][0]["message"]
+        assert read_users_data(simulation) == before
+
+
+@pytest.mark.parametrize(("version", "index"), [case for case in REPLAYS if case not in UNSTATED_SKIPS])
 def test_an_approval_from_before_the_upgrade_lets_the_replay_run(replay, states, key):
     with continue_state(states["approved"]) as simulation:
         status = wait_for_phase(simulation, key, "Completed")
