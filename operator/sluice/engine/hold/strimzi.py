@@ -25,14 +25,11 @@ _AGE_WHILE_STALLED: Final = timedelta(seconds=20)
 
 
 class StrimziFinding(NamedTuple):
-    """The KafkaTopics that manage a hold's topics, and the obstacles to finding all of them.
-
-    ``is_forbidden``: Strimzi is installed, but its KafkaTopics can't be listed. ``is_in_doubt``: so it may manage one.
-    """
+    """The KafkaTopics that manage a hold's topics, and the obstacles to finding all of them."""
 
     managing: Sequence[StrimziTopic] = ()
     is_forbidden: bool = False
-    is_in_doubt: bool = False
+    is_in_doubt: bool = False  # the list is forbidden, and the Kafka cluster may be one of Strimzi's
     error: KubeError | None = None
 
 
