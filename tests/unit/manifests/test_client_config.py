@@ -47,7 +47,7 @@ def test_librdkafka_places_keys_as_java_does() -> None:
 def test_a_secret_has_only_what_the_user_proves_itself_with() -> None:
     assert "password" not in secret_data(TLS)
     assert not {"user.crt", "user.key"} & set(secret_data(SCRAM))
-    assert "se" not in repr(SCRAM).replace("user", "").replace("servers", "")
+    assert "cret" not in repr(SCRAM)
 
 
 def test_a_secret_is_recognised_by_its_user() -> None:

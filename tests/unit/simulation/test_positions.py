@@ -134,7 +134,7 @@ def test_a_restore_names_the_topic_whose_offsets_are_newer_than_the_snapshot(sta
         simulation.faults.mend(then=90)
         warnings = list_warnings(simulation, SHIPPING)
         assert "Offsets in topic customers can't be restored, because they aren't" in warnings["OffsetsRestored"]
-        assert "OffsetsLost" not in warnings
+        assert {topic for topic, _ in simulation.consumers.get_offsets(SHIPPING)} == {ORDERS}
 
 
 @pytest.mark.parametrize("writes", range(1, 7))

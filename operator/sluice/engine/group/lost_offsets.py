@@ -267,7 +267,7 @@ class OffsetProtection:
         try:
             return await RewindLedger(Ledger(admin, self._context.fence)).read_rewinds(since)
         except KafkaRefusedError as error:
-            if error.code != "TOPIC_AUTHORIZATION_FAILED":
+            if error.code != "TOPIC_AUTHORIZATION_FAILED" and error.reason is not Reason.UNSUPPORTED:
                 raise
             return []  # no Rewind runs without the ledger
 

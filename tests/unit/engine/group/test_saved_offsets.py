@@ -133,6 +133,7 @@ async def lose_without_copy(world, start):
 )
 async def test_no_start_position_replaces_offsets_of_which_there_is_no_copy(world, start):
     key = await lose_without_copy(world, start)
+    await scan_later(world, key, minutes=5)  # the status catches up with the group's state
     writes = count_status_writes(world, key)
 
     await scan_later(world, key, minutes=5)
