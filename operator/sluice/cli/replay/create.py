@@ -137,12 +137,6 @@ def run_create(
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
         return asyncio.run(_create(request, body, context, yes=yes, has_warned=has_warned))
-    return _print_manifest(request, output, namespace)
-
-
-def _print_manifest(request: ReplayFlags, output: str, namespace: str | None) -> int:
-    """Print the ReplayJob's manifest in the format ``output``, and return the exit code."""
-    body = _validated_body(request)
     if namespace:
         body["metadata"]["namespace"] = namespace
     _print_bound_times(request, body)

@@ -72,9 +72,9 @@ async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned
 
     A Rewind needs one for its warnings, unless the caller prints them (``has_warned``), and if it may skip records.
     """
-    spec = body["spec"]
-    shows_warnings = spec.get("mode") == Mode.REWIND and not has_warned
-    return await plan_dry_run(kube, body) if may_skip_records(spec) or shows_warnings else None
+    spec = ReplayJobSpec.model_validate(body["spec"])
+    shows_warnings = spec.mode is Mode.REWIND and not has_warned
+    return await plan_dry_run(kube, body) if _may_skip_records(spec) or shows_warnings else None
 
 
 def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> bool:
@@ -83,7 +83,7 @@ def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> 
     The user is asked if records would be skipped. Otherwise the dry run's warnings are printed, unless the
     caller does that (``has_warned``).
     """
-    if may_skip_records(body["spec"]) and _is_skipping(job):
+    if asks_about_skips(job):
         return _confirm_skips(job, body)  # which shows the whole plan
     if not has_warned:
         print_warnings(map(add_flag_names, list_plan_warnings(job)))
@@ -129,20 +129,14 @@ def _describe_missing(job: ReplayJob) -> str | None:
 
 
 def asks_about_skips(trial: ReplayJob) -> bool:
-    """Whether `may_create` will show the plan of this dry run, and ask before records are skipped."""
-    return may_skip_records(trial.spec.manifest()) and _is_skipping(trial)
-
-
-def may_skip_records(spec: Mapping[str, Any]) -> bool:
-    """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
-    return "rewind" in spec and not apply_direction(ReplayJobSpec.model_validate(spec)).only_back
-
-
-def _is_skipping(job: ReplayJob) -> bool:
-    """Whether a Rewind's dry run skips records, or can't tell."""
-    if job.status.phase in ENDED:  # the Rewind itself will be refused too, and its condition says why
+    """Whether `may_create` will show the plan of this dry run and ask, because it skips records or can't tell."""
+    if not _may_skip_records(trial.spec) or trial.status.phase in ENDED:  # the Rewind itself will be refused too
         return False
-    return job.status.rewind is None or bool(describe_skips(job.status.rewind))
+    return trial.status.rewind is None or bool(describe_skips(trial.status.rewind))
+
+
+def _may_skip_records(spec: ReplayJobSpec) -> bool:
+    return spec.mode is Mode.REWIND and not apply_direction(spec).only_back
 
 
 def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:

@@ -57,12 +57,7 @@ from sluice.plan.replay.rewind import advance_approval, new_group_offsets
 from sluice.plan.replay.rewind.active_clients import ActiveClients, find_members
 from sluice.plan.replay.rewind.descriptions import find_only_skip
 from sluice.plan.replay.rewind.direction import apply_direction, is_open_ended_skip
-from sluice.plan.replay.rewind.new_group_offsets import (
-    RewindInput,
-    RewindPlan,
-    RewindPlanResult,
-    rewind_partitions,
-)
+from sluice.plan.replay.rewind.new_group_offsets import RewindInput, RewindPlan, RewindPlanResult
 from sluice.plan.replay.rewind.plan_status import describe_rewind, rewind_status
 from sluice.plan.replay.rewind.refusal import explain_prevented_move, explain_second_rewind
 from sluice.plan.replay.rewind.rewind_warnings import warn_of_active_group
@@ -475,18 +470,15 @@ class RewindSteps:
         If the Rewind needs approvals, a plan is made in advance where possible, so that people can approve it while the
         consumers keep running.
         """
-        observed = state.observed
-        # Nobody should stop the consumers for a Rewind that is then refused. No refusal needs the offsets of a time.
-        observed = replace(
-            observed, has_changelogs=await has_changelogs(state.admin, observed.group.group_id, observed.positions)
-        )
-        sketch = new_group_offsets.plan_rewind(
-            apply_direction(job.spec), job.name, observed, self._context.clock()
-        ).plan
-        if sketch is not None and (refusal := self._judge_plan(job, sketch, has_members=True)) is not None:
+        # Nobody should stop the consumers for a Rewind that is then refused. The sketch looks up no time.
+        is_stateful = await has_changelogs(state.admin, job.spec.rewind.group, state.observed.positions)
+        observed = replace(state.observed, has_changelogs=is_stateful)
+        sketch = new_group_offsets.plan_rewind(apply_direction(job.spec), job.name, observed, self._context.clock())
+        if sketch.plan is None:
+            return report_rewind_refused(job, sketch.refusal or "")
+        if (refusal := await self._check_plan(job, state, sketch.plan, is_sketch=True)) is not None:
             return refusal
-        places = rewind_partitions(job.spec.rewind, observed.positions, observed.snapshot, observed.topics)
-        topics = {place.topic for place in places}
+        topics = sketch.plan.topic_ids.keys()
         waiting = self._waits.report(job, who, topics)
         if waiting is None:
             return refuse_busy_group(job, who)
@@ -525,31 +517,21 @@ class RewindSteps:
             return report_rewind_refused(job, planned.refusal or "")
         return replace(planned.plan, warnings=(*planned.plan.warnings, *state.warnings))
 
-    def _judge_plan(
-        self, job: ReplayJob, plan: RewindPlan, *problems: str | None, has_members: bool, is_new: bool = True
+    async def _check_plan(
+        self, job: ReplayJob, state: _ObservedRewind, plan: RewindPlan, *, is_sketch: bool = False
     ) -> ReplayReport | None:
-        """Refuse a plan with all reasons at once, including the ``problems``; None if there are none."""
-        reasons = [
-            *problems,
-            explain_second_rewind(job, plan, list_other_rewinds(self._context, job)),
-            explain_prevented_move(job.spec, plan, has_members=has_members),
-        ]
-        why = explain_refusal(job.spec, list(filter(None, reasons)), plan.warnings if is_new else ())
-        return None if why is None else report_rewind_plan_refused(job, why, plan)
-
-    async def _check_plan(self, job: ReplayJob, state: _ObservedRewind, plan: RewindPlan) -> ReplayReport | None:
         """Refuse a plan that must not be carried out, or give way to a new request; None if the plan may go on."""
         topics_moved_back = {move.place.topic for move in plan.moved if move.before is None or move.shift < 0}
-        refusal = self._judge_plan(
-            job,
-            plan,
+        problems = [
             await explain_previous_goal(self._context, job, plan.topic_ids),
             explain_missing_confirmation(job.spec, find_at_most_once(self._context, job, topics_moved_back)),
-            has_members=not state.observed.group.empty,
-            is_new=state.entry is None or state.entry.uid != job.uid or state.entry.plan is not plan,
-        )
-        if refusal is not None:
-            return refusal
+            explain_second_rewind(job, plan, list_other_rewinds(self._context, job)),
+            explain_prevented_move(job.spec, plan, has_members=is_sketch or not state.observed.group.empty),
+        ]
+        was_judged = state.entry is not None and state.entry.uid == job.uid and state.entry.plan is plan
+        why = explain_refusal(job.spec, list(filter(None, problems)), () if was_judged else plan.warnings)
+        if why is not None:
+            return report_rewind_plan_refused(job, why, plan)
         if job.spec.dry_run:
             return None
         current = await read_fresh(self._context, job)

@@ -1,7 +1,6 @@
 """Reasons to refuse a Rewind that has a plan: it would do nothing, or another Rewind is waiting for the same group."""
 
 from collections.abc import Iterable
-from datetime import datetime
 
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED
@@ -53,8 +52,4 @@ def _waits_before(other: ReplayJob, job: ReplayJob) -> bool:
         return False
     if job.status.phase is None:
         return other.status.phase not in ENDED or is_undo_pending(other)
-    return other.status.phase not in ENDED and _rank(other) < _rank(job)
-
-
-def _rank(job: ReplayJob) -> tuple[datetime, str, str]:
-    return job.created, job.namespace, job.name
+    return other.status.phase not in ENDED and (other.created, other.key) < (job.created, job.key)
