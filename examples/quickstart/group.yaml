@@ -9,7 +9,5 @@ spec:
     name: demo
   topics:
     - departures-february
-  startPosition:
-    from: Earliest
   lagObjective:
     maxRecords: 100000

@@ -116,8 +116,6 @@ spec:
   clusterRef:
     name: demo
   topics: [orders, orders-replay]
-  startPosition:
-    from: Earliest
   deadLetters:
     topic: orders-dlq
     format: Connect

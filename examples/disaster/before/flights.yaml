@@ -21,7 +21,6 @@ metadata:
 spec:
   clusterRef: {name: airport}
   topics: [departures]
-  startPosition: {from: Earliest}
 ---
 # Writes and reads the flights. Its Secret is lost in the disaster, and it gets a new certificate.
 apiVersion: sluice.dev/v1alpha1

@@ -21,7 +21,7 @@ from sluice.engine.runtime.topic_policies import find_at_most_once_topics
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError, KafkaRefusedError, name_cluster_in_errors
+from sluice.kafka.errors import NOT_OFFERED, KafkaError, KafkaRefusedError, name_cluster_in_errors
 from sluice.plan.group import lost_offsets
 from sluice.plan.group.at_most_once import describe_exception, describe_start_at_end
 from sluice.plan.group.lost_offsets import (
@@ -267,7 +267,7 @@ class OffsetProtection:
         try:
             return await RewindLedger(Ledger(admin, self._context.fence)).read_rewinds(since)
         except KafkaRefusedError as error:
-            if error.code != "TOPIC_AUTHORIZATION_FAILED" and error.reason is not Reason.UNSUPPORTED:
+            if error.code not in ("TOPIC_AUTHORIZATION_FAILED", NOT_OFFERED):
                 raise
             return []  # no Rewind runs without the ledger
 

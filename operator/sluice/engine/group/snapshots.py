@@ -144,7 +144,7 @@ class SnapshotStep(GroupStep):
         positions.pop(MARK, None)
         metadata = carry_metadata(finding.metadata, {**finding.lost, **finding.restored}, positions)
         before = self._protection.get_seen(observed.group, scan.cluster_id)
-        active_at = find_active_time(before, positions, members=not _is_idle(observed))
+        active_at = find_active_time(before, positions, members=not _is_idle(observed) and not finding.lost)
         ids = {name: scan.topics[name].id for name in observed.group.spec.topics if name in scan.topics}
         # Topics are read after offsets, so the offsets may be from before a topic got its new id.
         previous_ids = observed.group.status.topic_ids if before else {}
