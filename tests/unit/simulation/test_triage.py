@@ -8,6 +8,7 @@ from sluice.engine.runtime import waiting_groups
 from sluice.plan.replay.planning.redrive_start_offsets import WaitingStart
 
 ONE_GROUP = 3
+NAMED_GROUPS_OF_ONE_TOPIC = 19
 BILLING = "shop-billing"
 
 
@@ -43,3 +44,14 @@ def test_dead_letters_behind_a_waiting_one_may_only_be_sent_again_if_that_is_acc
     simulation.recoveries.recover(way="switchover")
     with pytest.raises(ViolationError, match="a plan says that dead letters wait again"):
         simulation.redrives.send_all(group=BILLING)
+
+
+def test_one_group_accepting_that_dead_letters_wait_again_accepts_nothing_for_its_neighbour():
+    with Simulation(THEMES["triage"], NAMED_GROUPS_OF_ONE_TOPIC) as simulation:
+        simulation.redrives.send_some(group="shop-mailing", select="shop.Malformed")
+        simulation.recoveries.recover(way="restore", delay=4)
+        simulation.redrives.send_all(group=BILLING)
+
+        refused = simulation.sites.run_for_group("redrive", simulation.sites.groups["shop-mailing"], "--dry-run")
+
+        assert "--accept WaitingAgain" in " ".join(refused.output.split())

@@ -73,7 +73,7 @@ class WaitingStart:
             self._unfinished[other.name] = list(self._list_unread(other))
         if other.restored:
             self._add_restored(other)
-        elif other.finished and self._shares_origin(other) and _has_sent_all_waiting_again(other):
+        elif other.finished and self._has_same_letters(other) and _has_sent_all_waiting_again(other):
             self._accepted.update(self._list_spans(list_planned_offsets(other.plan)))
         # A replay that started at Waiting shows that no dead letter waited before its start.
         if other.from_waiting and self._has_same_letters(other):
