@@ -49,8 +49,9 @@ def test_dead_letters_behind_a_waiting_one_may_only_be_sent_again_if_that_is_acc
 def test_one_group_accepting_that_dead_letters_wait_again_accepts_nothing_for_its_neighbour():
     with Simulation(THEMES["triage"], NAMED_GROUPS_OF_ONE_TOPIC) as simulation:
         simulation.redrives.send_some(group="shop-mailing", select="shop.Malformed")
-        simulation.recoveries.recover(way="restore", delay=4)
+        simulation.recoveries.recover(way="switchover")
         simulation.redrives.send_all(group=BILLING)
+        assert len(simulation.backlog.book.letters) == 14
 
         refused = simulation.sites.run_for_group("redrive", simulation.sites.groups["shop-mailing"], "--dry-run")
 
