@@ -64,8 +64,9 @@ def test_a_redrive_passes_only_the_dead_letters_through_the_position(team):
 
 def test_dead_letters_that_were_given_up_can_be_sent_after_all(simulation, team):
     team.run("dismiss", "--yes")
-    attempt = run_replay(simulation, "after-all", team.build_redrive() | {"source": {"topic": team.letters}})
-    assert (len(team.count_sent()), attempt.status["plan"]["warnings"]) == (6, [])
+    again = {"source": {"topic": team.letters}, "accept": ["CopiedBefore"]}
+    attempt = run_replay(simulation, "after-all", team.build_redrive() | again)
+    assert (len(team.count_sent()), attempt.status["plan"]["warningCodes"]) == (6, ["CopiedBefore"])
 
 
 @pytest.mark.parametrize(

@@ -60,6 +60,17 @@ def read_status(simulation, key):
     return simulation.kubernetes.peek(*key)["status"]["deadLetters"]
 
 
+def read_reasons(simulation, team):
+    """On an external cluster, only groups in the cluster's namespace show reasons, so one is there for a moment."""
+    watcher = Key("ConsumerGroup", CLUSTER.namespace, "watcher")
+    simulation.apply(*watcher, simulation.kubernetes.peek(*team.key)["spec"])
+    simulation.wait(20)
+    reasons = read_status(simulation, watcher)["reasons"]
+    simulation.delete(watcher)
+    simulation.wait(20)
+    return reasons
+
+
 def send_the_rest(simulation, team):
     """The count and the next Redrive are about exactly the dead letters that weren't sent."""
     waiting = len(team.list_waiting())
@@ -74,11 +85,7 @@ def send_the_rest(simulation, team):
 
 def test_after_12_of_14_were_sent_every_number_is_2(simulation, team):
     fail(simulation, team, "aaaabaaaabaaaa", minutes=[200, 9, 9, 9, 70, 300, 9, 9, 9, 30, 9, 9, 9, 9])
-    # On an external cluster, only groups in the cluster's namespace show reasons.
-    watcher = Key("ConsumerGroup", CLUSTER.namespace, "watcher")
-    simulation.apply(*watcher, simulation.kubernetes.peek(*team.key)["spec"])
-    simulation.wait(20)
-    assert read_status(simulation, watcher)["reasons"] == ["shop.CauseA", "shop.CauseB"]
+    assert read_reasons(simulation, team) == ["shop.CauseA", "shop.CauseB"]
     first = run_replay(simulation, "first", select(team, "a"))
     assert "the replay succeeded: 12 records" in first.words
 
@@ -86,9 +93,9 @@ def test_after_12_of_14_were_sent_every_number_is_2(simulation, team):
     assert read_metric(simulation, "dead_letter_age_seconds") == pytest.approx(70 * 60, abs=180)
     status = read_status(simulation, team.key)
     assert (status["redriven"], status["redrivenRanges"]) == ({"0": 4}, {"0": "5-8,10-13"})
-    assert read_status(simulation, watcher)["reasons"] == ["shop.CauseB"]
     assert "shop/first, which sent 12 records" in status["redrivenBy"][0]
     assert "2 records are waiting" in team.run("show").stdout
+    assert read_reasons(simulation, team) == ["shop.CauseB"]
 
     preview = run_replay(simulation, "preview", team.build_redrive() | {"dryRun": True}, ends_as="Planned")
     assert preview.status["estimate"]["records"] == 2

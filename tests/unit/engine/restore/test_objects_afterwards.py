@@ -105,7 +105,7 @@ async def test_later_replays_know_of_those_before_the_restore(world):
 
 
 @story
-async def test_a_redrive_of_waiting_dead_letters_warns_of_those_that_were_sent_before_the_restore(world):
+async def test_a_redrive_has_to_accept_the_dead_letters_that_were_sent_before_the_restore(world):
     redrive = {"format": "Connect", "topics": [{"origin": "orders", "target": "copy"}]}
     spec = {"mode": "Redrive", "source": {"topic": "dead", "range": {"from": {"at": "Waiting"}}}, "redrive": redrive}
     spec["provenance"] = "Headers"
@@ -116,12 +116,12 @@ async def test_a_redrive_of_waiting_dead_letters_warns_of_those_that_were_sent_b
     await advance(world)
     await pass_time(world, 3600)
     world.kafka.produce("dead", 0, NewRecord(value=b"waiting", headers=origin))
-    await reconcile_often(world, key := world.put("ReplayJob", "next", spec))
+    await reconcile_often(world, key := world.put("ReplayJob", "refused", spec))
+    assert "ReplayJob ns/copy had already sent or given up" in world.message(key)
+    await reconcile_often(world, key := world.put("ReplayJob", "next", spec | {"accept": ["WaitingAgain"]}))
     await run_workers(world)
     await reconcile_often(world, key)
-    warning = "ReplayJob ns/copy may have copied 2 of these offsets"
-    assert warning in "".join(world.status(key)["plan"]["warnings"])
-    assert f"some records may be in the target twice, because {warning}" in world.message(key)
+    assert "it ran with the accepted risk WaitingAgain" in world.message(key)
     await reconcile_often(world, key := world.put("ReplayJob", "third", spec))
     assert "earlier Redrives have already read all dead letters" in world.message(key)
 
