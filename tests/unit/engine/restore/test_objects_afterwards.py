@@ -123,7 +123,7 @@ async def test_a_redrive_has_to_accept_the_dead_letters_that_were_sent_before_th
     await reconcile_often(world, key)
     assert "it ran with the accepted risk WaitingAgain" in world.message(key)
     await reconcile_often(world, key := world.put("ReplayJob", "third", spec))
-    assert "earlier Redrives have already read all dead letters" in world.message(key)
+    assert "all dead letters were already sent or given up" in world.message(key)
 
 
 @story
