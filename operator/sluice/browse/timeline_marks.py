@@ -15,7 +15,7 @@ from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.plan.browse.timeline import TimelineMark
 from sluice.plan.browse.timeline_marks import Json, MarkPlacer
 from sluice.plan.browse.user_acls import KafkaPermission
-from sluice.plan.group.snapshot import snapshot_cause, snapshot_time
+from sluice.plan.group.snapshot import SnapshotCause, is_in_history, snapshot_cause, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import truncate_to_ms
@@ -158,6 +158,8 @@ class MarkSources:
             marks += job_marks
         for entry_marks in self._place_entries(placer, jobs):
             marks += entry_marks
+        # An automatic snapshot would only repeat the mark of its group.
+        marks = [mark for mark in marks if snapshot_cause(mark.name) is not SnapshotCause.AUTOMATIC]
         marked_snapshots = {mark.name for mark in marks if mark.kind == "snapshot"}
         return marks + self._place_statuses(placer, marked_snapshots)
 
@@ -191,7 +193,7 @@ class MarkSources:
         return [
             placer.place("snapshot", name, "taken at this time", [truncate_to_ms(snapshot_time(name))])
             for name in names
-            if name not in placed and snapshot_cause(name) is not None
+            if name not in placed and is_in_history(name)
         ]
 
 

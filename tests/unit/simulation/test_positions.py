@@ -37,6 +37,20 @@ def test_after_an_expiry_latest_skips_no_records():
         assert [log.start for log in simulation.kafka.topics[ORDERS].partitions] == [0, 0]
 
 
+def test_a_deleted_group_that_starts_at_latest_skips_no_records_that_are_kept_for_it():
+    with story("positions", 1) as simulation:
+        simulation.positions.keep_orders_for(name=SHIPPING)
+        simulation.positions.declare(name=SHIPPING, start="Latest", every=None)
+        for name in (ORDERS, CUSTOMERS):
+            simulation.topics.produce(name=name, age="now", keys=True)
+
+        simulation.positions.delete_group(name=SHIPPING, then=90)
+
+        offsets = simulation.consumers.get_offsets(SHIPPING)
+        assert offsets == {(ORDERS, 0): 0, (ORDERS, 1): 0, (CUSTOMERS, 0): 2, (CUSTOMERS, 1): 2}
+        assert "in orders-0, orders-1, where records" in list_warnings(simulation, SHIPPING)["NoOffset"]
+
+
 def test_a_first_start_at_latest_skips_records_also_where_they_are_kept_for_the_group():
     with story("positions", 1) as simulation:
         simulation.positions.keep_orders_for(name=INVOICES)
