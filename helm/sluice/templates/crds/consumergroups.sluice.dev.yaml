@@ -703,6 +703,10 @@ spec:
                     type: integer
                     description: Total lag in offsets. Missing if the lag of any partition is unknown.
                     format: int64
+                  deleted:
+                    type: integer
+                    description: Number of offsets that were deleted before the group read them, if there are any.
+                    format: int64
                   partitions:
                     description: The partitions with the highest lag, up to 500.
                     items:
