@@ -21,9 +21,7 @@ def walk_batches(
     aborting_producers: set[int] = set()
     for batch in batches:
         next_offset = batch.next_offset
-        if next_offset <= position:
-            continue
-        if batch.base_offset >= end:
+        if batch.base_offset >= end and next_offset > position:
             yield batch, end, False
             return
         while pending and pending[-1].first_offset < next_offset:
@@ -33,4 +31,6 @@ def walk_batches(
             if batch.control and has_data and control_type(batch) == _ABORT:
                 aborting_producers.discard(batch.producer_id)
             has_data = has_data and not batch.control and batch.producer_id not in aborting_producers
-        yield batch, min(next_offset, end), has_data
+        # A response may be walked again from a later position, and a marker before that still ends its transaction.
+        if next_offset > position:
+            yield batch, min(next_offset, end), has_data

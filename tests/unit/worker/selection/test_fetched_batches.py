@@ -65,6 +65,15 @@ def test_aborted_transactions_are_left_out_and_the_same_producers_next_one_is_no
     assert pieces[-1].next_offset == 10
 
 
+def test_an_abort_marker_before_the_position_still_ends_its_transaction() -> None:
+    aborted = batch(0, 2, producer=7, attributes=TRANSACTIONAL) + marker(2, 7, commit=False)
+    committed = batch(3, 2, producer=7, attributes=TRANSACTIONAL) + marker(5, 7, commit=True)
+
+    chosen, _ = select(aborted + committed, position=3, aborted=(AbortedTransaction(7, 0),))
+
+    assert chosen == [3, 4]
+
+
 def test_gaps_are_closed_and_the_position_passes_them() -> None:
     chosen, (piece,) = select(sparse(10, [11, 14], last_delta=9), position=10)
     assert chosen == [11, 14]
