@@ -208,7 +208,7 @@ def _describe_active_clients(job: ReplayJob, state: _ObservedRewind, now: dateti
         return members
     if plan.targets and job.status.phase is not ReplayPhase.PLANNED:
         return None  # the members may have committed since that plan
-    return new_group_offsets.find_other_clients(plan, observed.positions, now)
+    return new_group_offsets.find_other_clients(plan, observed.positions, observed.bounds, now)
 
 
 async def _add_next_record(report: ReplayReport, state: _ObservedRewind) -> ReplayReport:

@@ -544,9 +544,17 @@ def is_plan_current(
     return all(map(is_valid, plan.moves))
 
 
-def find_other_clients(plan: RewindPlan, positions: Positions, now: datetime) -> ActiveClients | None:
+def find_other_clients(
+    plan: RewindPlan, positions: Positions, bounds: Mapping[TopicPartition, PartitionBounds], now: datetime
+) -> ActiveClients | None:
     """The clients that have committed offsets for a group without members since a plan that was just made; or None."""
-    moved = sorted(move.place for move in plan.moves if positions.get(move.place) != move.before)
+
+    def is_moved_by_client(move: PositionMove) -> bool:
+        """Sluice itself commits a missing offset, and moves one whose record is deleted."""
+        is_deleted = move.before is not None and move.place in bounds and move.before < bounds[move.place].start
+        return move.before is not None and not is_deleted and positions.get(move.place) != move.before
+
+    moved = sorted(move.place for move in plan.moves if is_moved_by_client(move))
     if not moved or now - plan.planned_at > JUST_MADE:
         return None
     return describe_other_clients(plan.group, moved)

@@ -278,11 +278,22 @@ def test_a_plan_is_outdated_if_its_partition_is_gone_or_was_not_observed():
     assert not is_plan_current(plan, group.positions, group.bounds, {})
 
 
+@pytest.mark.parametrize("before", [None, BOUNDS.start - 1], ids=["a missing offset", "a deleted offset"])
+def test_an_offset_that_sluice_itself_sets_shows_no_other_clients(before):
+    group = observe(500, before)
+    plan = plan_of(rewind({"at": "Earliest"}), group)
+
+    clients = find_other_clients(plan, number(500, BOUNDS.start), group.bounds, NOW)
+
+    assert place(1) in [move.place for move in plan.moves]
+    assert clients is None
+
+
 def test_a_commit_shows_other_clients_only_while_the_plan_is_new():
     plan = plan_of(rewind({"offset": 200}), observe(500, 500))
-    clients = find_other_clients(plan, number(500, 501), NOW + JUST_MADE)
+    clients = find_other_clients(plan, number(500, 501), {}, NOW + JUST_MADE)
     assert ("orders-0" in clients.summary, "orders-1" in clients.summary) == (False, True)
-    assert find_other_clients(plan, number(500, 501), NOW + JUST_MADE + timedelta(seconds=1)) is None
+    assert find_other_clients(plan, number(500, 501), {}, NOW + JUST_MADE + timedelta(seconds=1)) is None
 
 
 @pytest.mark.parametrize(("count", "named"), [(1, 1), (5, 5), (6, 5)])

@@ -245,9 +245,9 @@ def test_a_plan_holds_as_long_as_the_group_stands_and_its_goal_exists() -> None:
 
 def test_a_group_that_moves_without_members_is_no_empty_one() -> None:
     plan = plan_of(rewind({"at": "Earliest"}), make_input({place(0): 500}))
-    assert find_other_clients(plan, {place(0): 500}, NOW) is None
-    assert "clients that aren't members" in find_other_clients(plan, {place(0): 501}, NOW).details
-    assert find_other_clients(plan, {place(0): 501}, NOW + timedelta(minutes=1)) is None
+    assert find_other_clients(plan, {place(0): 500}, {}, NOW) is None
+    assert "clients that aren't members" in find_other_clients(plan, {place(0): 501}, {}, NOW).details
+    assert find_other_clients(plan, {place(0): 501}, {}, NOW + timedelta(minutes=1)) is None
 
 
 def test_what_is_shown_is_bounded_and_has_the_longest_ways() -> None:
