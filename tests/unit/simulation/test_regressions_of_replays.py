@@ -143,3 +143,17 @@ def test_dead_letters_are_not_sent_again_after_a_switchover():
         simulation.recoveries.recover(way="switchover", delay=12, then=35)
         simulation.backlog.fail(count=1)
         simulation.redrives.send_all(group="shop-billing")
+
+
+def test_a_redrive_that_has_no_room_to_record_more_loses_no_dead_letter_behind_an_aborted_transaction():
+    with story("careless_groups", 2197) as simulation:
+        simulation.shop.open(
+            neighbour="shares the origin", in_transactions=True, retention="forever", has_little_room=True
+        )
+        simulation.redrives.redrive(group="shipping", select="some keys")
+
+
+def test_another_groups_recent_dead_letter_does_not_hide_that_a_redrive_would_follow_newer_records():
+    with story("careless_groups", 2064) as simulation:
+        simulation.shop.open(neighbour="shares the dead-letter topic")
+        simulation.redrives.redrive(group="shipping", span="between offsets")

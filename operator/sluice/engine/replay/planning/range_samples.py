@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
@@ -21,10 +21,12 @@ from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.records.records import Record, each_record, headers_of, key_and_value
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_ranges import NO_OFFSETS
+from sluice.plan.records.dead_letter_owners import LetterOwner
 from sluice.plan.records.offset_at_time import is_dated
 from sluice.plan.records.partitioner_inference import KeySample, infer_partitioner
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import PlanInput
+from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
 from sluice.plan.times import round_to_ms_or_none
 from sluice.worker.selection.dead_letter_origin import find_failure
 
@@ -40,6 +42,8 @@ _STEPS: Final = 8
 _LONG_FETCHES: Final = 256
 """Fetches that the partitions of a long read share, though each partition gets at least two."""
 _LONG_BYTES: Final = 256 * 1024
+_LETTERS: Final = 10_000
+"""Dead letters among which the oldest of each partition are searched."""
 _MOST_WHOLE: Final = 100_000
 """Offsets up to which a range or a topic is read whole."""
 
@@ -51,7 +55,7 @@ class RangeSampler:
         self, read_at: ReadAt, spec: ReplayJobSpec, found: PlanInput, plan: ReplayPlan, parts: Sequence[PartitionRange]
     ) -> None:
         self._read_at, self._spec, self._found, self._plan = read_at, spec, found, plan
-        self._gaps = read_gaps(plan)
+        self._gaps, self._sharing = read_gaps(plan), read_sharing_groups(plan)
         self._parts = {TopicPartition(found.source.name, part.partition): part for part in parts}
         self._ranges = {place: self._find_remaining(part) for place, part in self._parts.items()}
         self._most = max(2, _PARTITIONS // len(plan.topics or [plan]))
@@ -79,7 +83,9 @@ class RangeSampler:
             return True
         redrive, headers = self._spec.redrive, _list_headers(record)
         counts = (parse_replay_count(value or b"") for name, value in headers if name == COUNT_HEADER.encode())
-        origin = find_failure(redrive.format, headers).origin
+        origin, _, group = find_failure(redrive.format, headers)
+        if origin and self._sharing and self._sharing.find_owner(origin.topic, group) is LetterOwner.OTHER:
+            return False
         has_route = origin is not None and any(route.origin == origin.topic for route in redrive.topics)
         is_skipped = not has_route and redrive.on_unroutable is OnUnroutable.SKIP
         return not is_skipped and max(counts, default=0) < redrive.max_replays
@@ -87,15 +93,20 @@ class RangeSampler:
     async def read_oldest(self) -> dict[int, int]:
         """The timestamp that the first dated copy from each partition gets, or -1 if only undated ones were found.
 
+        Dead letters are in the order of their failures, so for a Redrive it is the oldest of many.
         Where the first records can't be read or aren't in the range, the time that planning has looked up stands in.
         """
+        times: defaultdict[TopicPartition, list[int]] = defaultdict(list)
         oldest: dict[int, int] = {}
+        wanted = max(_OFFSETS, _LETTERS // max(1, len(self._ranges))) if self._spec.mode is Mode.REDRIVE else 1
 
         def note_first(place: TopicPartition, batch: RecordBatch) -> bool:
             for record in self._each_copied(place, batch, self._ranges[place]):
                 oldest[place.partition] = self._read_time(record)
                 if is_dated(oldest[place.partition]):
-                    return True
+                    times[place].append(oldest[place.partition])
+                    if len(times[place]) >= wanted:
+                        return True
             return False
 
         unread = set(self._ranges)
@@ -108,7 +119,7 @@ class RangeSampler:
             observed = self._found.partitions.get(place.partition)
             if self._ranges[place]:
                 oldest[place.partition] = -1 if observed is None or observed.oldest_ms is None else observed.oldest_ms
-        return oldest
+        return oldest | {place.partition: min(dated) for place, dated in times.items()}
 
     def _read_time(self, record: Record) -> int:
         if self._spec.mode is not Mode.REDRIVE:
