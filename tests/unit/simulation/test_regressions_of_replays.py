@@ -150,6 +150,7 @@ def test_a_redrive_that_has_no_room_to_record_more_loses_no_dead_letter_behind_a
         simulation.shop.open(
             neighbour="shares the origin", in_transactions=True, retention="forever", has_little_room=True
         )
+        simulation.rewinds.rewind(group="shipping", to="2d", stops="later", then=35)
         simulation.redrives.redrive(group="shipping", select="some keys")
 
 

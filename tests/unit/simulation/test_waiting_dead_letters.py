@@ -196,6 +196,16 @@ def test_a_redrive_doesnt_put_an_old_value_behind_that_of_a_producer_which_has_p
     assert [record.value for _, record in list_records(simulation.kafka, "orders")] == [b"new", b"old"]
 
 
+def test_a_recent_first_dead_letter_doesnt_hide_an_old_value_behind_it(simulation, reader):
+    now_ms = simulation.kafka.now_ms()
+    fail(simulation, letter("recent", key="x"), letter("old", time_ms=now_ms - 7_200_000))
+    simulation.kafka.produce("orders", 0, NewRecord(b"k", b"new", (), now_ms - 3_600_000))
+
+    told = reader.run("group redrive billing", exit_code=1)
+
+    assert "topic orders has newer records" in told
+
+
 def test_the_original_and_newer_records_of_other_keys_dont_refuse_a_redrive(simulation, reader):
     failed_ms = simulation.kafka.now_ms() - 7_200_000
     fail(simulation, letter("order", time_ms=failed_ms))
