@@ -64,6 +64,8 @@ VALUES: Final = {
     "engine/user/expiry.py:warn_of_ending_logins",
     "kafka/settings.py:report_refusal",
     "plan/browse/avro_notation.py:encode_avro",
+    "plan/group/lost_offsets.py:with_finding",
+    "plan/group/snapshot_schedule.py:surplus_snapshots",
     "plan/admission/manifest_check.py:_rate",
     "plan/problem.py:add_effect",
     "plan/replay/planning/duplicate_warnings.py:_shorten",
@@ -74,7 +76,9 @@ _SEARCHES: Final = {"startswith", "endswith", "partition", "rpartition", "split"
 _CUTS: Final = {"replace", "removeprefix", "removesuffix"}
 _MATCHES: Final = {"search", "match", "fullmatch", "findall", "finditer", "sub", "split"}
 _PHRASE: Final = re.compile(r"[A-Za-z']{2} [a-z]{2}")
-_MESSAGE: Final = re.compile(r"(.*\.)?(message|note|why|warning|refusal|advice|remedy)|str\(error\)|describe_\w+\(.*\)")
+_MESSAGE: Final = re.compile(
+    r"(.*\.)?(message|note|why|warning|refusal|advice|remedy|last_loss)|str\(error\)|describe_\w+\(.*\)"
+)
 
 
 def list_reads(source: str) -> Iterator[tuple[str, ast.expr]]:
