@@ -42,9 +42,9 @@ async def read_letter_headers[T](
             unread[place] -= OffsetRanges.between(0, position)
 
     for _ in range(_MOST_FETCHES):
-        place = next((place for place, offsets in unread.items() if offsets), None)
-        if place is None:
+        if not any(unread.values()):
             break
+        place = next(filter(unread.get, unread))
         before = unread[place]
         asked = {place: (before.ranges[0][0], _FETCH_BYTES)}
         samples = await admin.each_sample(asked, {topic.name: topic}, wait_ms=_REMOTE_WAIT_MS)
