@@ -1,13 +1,13 @@
 """Reads the headers of some dead letters, without transaction markers and aborted records."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.samples import PartitionSample
 from sluice.kafka.record_errors import CorruptBatchError
-from sluice.kafka.records.batch import AbortedTransaction, split_batches
+from sluice.kafka.records.batch import AbortedTransaction, RecordBatch, split_batches
 from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.records import each_record, headers_of
 from sluice.plan.group.dead_letters import Headers
@@ -35,14 +35,13 @@ async def read_letter_headers[T](
         batches = split_batches(memoryview(sample.batches), str(place))
         for batch, position, has_data in walk_batches(batches, offsets.ranges[0][0], offsets.ranges[-1][1], aborted):
             if has_data and offsets.within(batch.base_offset, batch.next_offset):
-                records = (one for one in islice(each_record(batch), _MOST_PASSED) if one.offset in offsets)
-                found.update({(place.partition, one.offset): judge(headers_of(one.content)) for one in records})
+                found.update({(place.partition, at): judge(headers) for at, headers in _each_headers(batch, offsets)})
                 if batch.records > _MOST_PASSED or len(found) > MOST_READ:
                     return
             unread[place] -= OffsetRanges.between(0, position)
 
     for _ in range(_MOST_FETCHES):
-        if not any(unread.values()):
+        if len(found) > MOST_READ or not any(unread.values()):
             break
         place = next(filter(unread.get, unread))
         before = unread[place]
@@ -52,6 +51,12 @@ async def read_letter_headers[T](
             read(place, samples.all()[place])
         except CorruptBatchError, IndexError:  # the list of reasons and the workers report such a record
             break
-        if unread[place] == before or len(found) > MOST_READ:
+        if unread[place] == before:
             break
     return found, not any(unread.values())
+
+
+def _each_headers(batch: RecordBatch, offsets: OffsetRanges) -> Iterator[tuple[int, Headers]]:
+    for record in islice(each_record(batch), _MOST_PASSED):
+        if record.offset in offsets:
+            yield record.offset, headers_of(record.content)
