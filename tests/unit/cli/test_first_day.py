@@ -77,7 +77,8 @@ def test_lists_are_printed_for_programs_and_a_listed_snapshot_is_a_position(shop
     rows = yaml.safe_load(shop.command("retention", "report", THERE, "-o", "yaml").stdout)
     assert [row["retentionMs"] for row in rows if row["topic"] == "orders"] == [7 * 86_400_000]
 
-    assert json.loads(shop.command("group", "snapshots", "shop/billing", "-o", "json").stdout) == []
+    [first] = json.loads(shop.command("group", "snapshots", "shop/billing", "-o", "json").stdout)
+    assert first["cause"] == "automatic"
     shop.command("group", "snapshot", "shop/billing", "--timeout=90s")
     [snapshot] = yaml.safe_load(shop.command("group", "snapshots", "shop/billing", "-o", "yaml").stdout)
     assert snapshot["cause"] == "manual"
