@@ -31,6 +31,7 @@ from harness.scenarios.releases import PREVIOUS, Release, load_release
 from harness.scenarios.replays import completed, copied, workers
 from harness.waiting import PATIENCE, wait_until
 from sluice import __version__
+from sluice.journal.group_snapshots import TOPIC as SNAPSHOTS
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.manifests.workers import WorkerObjects, worker_job
 from sluice.plan.cluster.config.broker_config import DATA_FOLDER
@@ -117,9 +118,12 @@ def list_tags(pod: Body) -> set[str]:
 
 
 def describe_kafka(client: kafka.Config) -> dict[str, Any]:
-    """What Kafka has beside records: topics with their configurations, permissions, and positions of the group."""
+    """What Kafka has beside records: topics with their configurations, permissions, and positions of the group.
+
+    The topic of the groups' snapshots is left out, because an earlier release creates it only on request.
+    """
     admin = AdminClient(client)
-    topics = admin.list_topics(timeout=30).topics
+    topics = {name: found for name, found in admin.list_topics(timeout=30).topics.items() if name != SNAPSHOTS}
     resources = [ConfigResource(ConfigResource.Type.TOPIC, name) for name in topics]
     configs = {
         resource.name: {name: entry.value for name, entry in answer.result(30).items() if not entry.is_default}
@@ -129,7 +133,7 @@ def describe_kafka(client: kafka.Config) -> dict[str, Any]:
     return {
         "partitions": {name: len(found.partitions) for name, found in topics.items()},
         "configs": configs,
-        "rights": sorted(str(acl) for acl in acls),
+        "rights": sorted(str(acl) for acl in acls if acl.name != SNAPSHOTS),
         "positions": kafka.committed_offsets(client, "readers"),
     }
 
@@ -204,6 +208,7 @@ def upgrade_operator(operator: Environment, shop: KafkaCluster) -> None:
     upgrade_beside_old_workers(operator, space)
 
     wait_for_operator(operator, space, clients)
+    space.wait("consumergroup", "readers", lambda body: bool((body or {})["status"].get("snapshots", {}).get("kept")))
     assert describe_kafka(clients[0]) == in_kafka
     # The operator has a new image for the broker, and waits for somebody to choose a time.
     space.wait("messagingcluster", "shop", lambda body: "upgrade roll" in condition(body, "Ready").get("message", ""))

@@ -7,6 +7,7 @@ from confluent_kafka.admin import PartitionMetadata
 
 from harness.servers.kafka import KafkaCluster
 from harness.waiting import wait_until
+from sluice.journal import group_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.read_inventory import take_inventory
 
@@ -21,6 +22,14 @@ async def state_of(admin: KafkaAdmin) -> dict[str, Any]:
         **inventory.model_dump(),
         "ids": {name: topic.id for name, topic in topics.items()},
         "offsets": await admin.list_group_offsets(groups),
+    }
+
+
+def omit_snapshot_topic(state: dict[str, Any]) -> dict[str, Any]:
+    """A result of `state_of` without the topic in which Sluice saves the offsets of every ConsumerGroup."""
+    return state | {
+        part: {name: value for name, value in state[part].items() if name != group_snapshots.TOPIC}
+        for part in ("topics", "ids")
     }
 
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from harness.integration.groups import commit
-from harness.integration.kafka_state import state_of
+from harness.integration.kafka_state import omit_snapshot_topic, state_of
 from harness.integration.waiting import eventually
 from harness.integration.world import CLUSTER, World, open_world
 from harness.servers.kafka import KafkaCluster
@@ -82,7 +82,9 @@ async def test_imported_objects_are_ready_and_change_nothing(
 
             await eventually(done)
             assert await grown.condition(key) == ("True", "Ready"), (await grown.status(key))["conditions"]
-        assert await state_of(grown.admin) == before, "nothing has changed"
+        after = await state_of(grown.admin)
+        assert omit_snapshot_topic(after) == omit_snapshot_topic(before), "nothing of the clients has changed"
+        assert after == before or not read_only
     assert guarded.ca is not None
     login = ConnectionSettings(
         bootstrap_servers=tuple(guarded.bootstrap_of("SCRAM").split(",")),
@@ -102,4 +104,5 @@ async def test_imported_objects_are_ready_and_change_nothing(
     user = next(key_of(body) for body in manifests if body["spec"].get("userName") == f"{space}_Shop")
     await grown.delete(user)
     await grown.reconcile(user)
-    assert await state_of(grown.admin) == before, "a deleted object takes no client's access away"
+    after = await state_of(grown.admin)
+    assert omit_snapshot_topic(after) == omit_snapshot_topic(before), "a deleted object takes no client's access away"

@@ -157,7 +157,8 @@ async def test_the_command_for_a_stuck_group_skips_the_record_behind_markers_and
             f"  kubectl sluice group rewind {name} --topic {name}:0 --to 5 --only-forward -n {here.namespace}"
         )
 
-    spec = {"mode": "Rewind", "rewind": {"group": name, "to": {"offset": 5}, "topics": [{"topic": name}]}}
+    skip = {"group": name, "to": {"offset": 5}, "topics": [{"topic": name}], "onlyForward": True}
+    spec = {"mode": "Rewind", "rewind": skip}
     trial = await here.apply("ReplayJob", "trial", spec | {"dryRun": True})
     job = await here.apply("ReplayJob", "skip", spec)
 

@@ -19,7 +19,7 @@ from confluent_kafka import TopicPartition as Place
 from harness.integration import groups
 from harness.integration.groups import read_partition_metric
 from harness.integration.holds import PASSWORD, every_right
-from harness.integration.kafka_state import state_of
+from harness.integration.kafka_state import omit_snapshot_topic, state_of
 from harness.integration.replay import (
     KEEP,
     Replay,
@@ -427,7 +427,7 @@ async def test_imported_objects_are_ready_and_change_nothing(
     await here.apply("MessagingCluster", CLUSTER, external(three))
     for body in manifests:
         await reaches(here, key_of(await here.kube.apply(body)))
-    assert await state_of(admin) == before
+    assert omit_snapshot_topic(await state_of(admin)) == omit_snapshot_topic(before)
 
 
 async def started_replay(here: World, kafka: KafkaCluster, folder: Path) -> tuple[Key, Replay]:

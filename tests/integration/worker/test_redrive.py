@@ -30,7 +30,6 @@ from harness.scenarios.kafka import Content
 from harness.servers.kafka import KafkaCluster, has_java_compiler
 from harness.waiting import PATIENCE, wait_until
 from sluice.api.objects import Key
-from sluice.kube.errors import InvalidError
 from sluice.plan.kafka_types import NewTopic
 from sluice.worker.pace.rate import Rates
 from tests.integration.support.share_group import LETTERS, reject_all
@@ -62,7 +61,7 @@ def write(kafka: KafkaCluster, topic: str, letters: Sequence[tuple[bytes | None,
 
 
 async def redrive(here: World, name: str, source: str, redrive: Mapping[str, Any], **spec: Any) -> Key:
-    asked = {"mode": "Redrive", "source": {"topic": source}, "redrive": redrive, "provenance": "Headers"}
+    asked = {"mode": "Redrive", "source": {"topic": source}, "redrive": redrive}
     return await here.apply("ReplayJob", name, {**asked, **spec})
 
 
@@ -108,8 +107,6 @@ async def test_kafka_connect_dead_letters_are_sent_back_to_their_original_topic(
     ]
     await asyncio.to_thread(write, guarded, dlq, letters)
     topics = [{"origin": orders}, {"origin": payments, "target": wide}]
-    with pytest.raises(InvalidError, match=r"provenance: Headers \(which counts"):
-        await redrive(here, "uncounted", dlq, {"format": "Connect", "topics": topics}, provenance="None")
     key = await redrive(here, "back", dlq, {"format": "Connect", "topics": topics})
     status = await started(here, key)
     name = run_of(here, key)[1]
@@ -303,7 +300,8 @@ async def test_share_group_dead_letters_resolve_to_the_remaining_originals_despi
     letters += [(None, None, pointer(orders, 7, 0)), (b"k", b"copied", pointer(orders, 1, 3))]
     letters.insert(0, (None, None, pointer(orders, *pointed[21])))  # another group has failed at it, too
     await asyncio.to_thread(write, guarded, dlq, letters)
-    key = await redrive(here, "again", dlq, {"format": "ShareGroup", "topics": [{"origin": orders}]})
+    to = {"format": "ShareGroup", "topics": [{"origin": orders}]}
+    key = await redrive(here, "again", dlq, to, ordering="AcceptReordering")  # the origin has newer records
     await started(here, key)
     replay = await pod(here, key, tmp_path, guarded)
     smaller(replay, transaction_bytes=4_000, buffer_bytes=20_000, fetch_bytes=10_000, request_bytes=10_000)
@@ -347,7 +345,8 @@ async def test_dead_letters_that_point_into_a_recreated_topic_redrive_nothing(
     for number in range(3):
         client.produce(orders, value=f"new {number}", partition=0, timestamp=now)
     client.flush(PATIENCE)
-    key = await redrive(here, "again", dlq, {"format": "ShareGroup", "topics": [{"origin": orders}]})
+    to = {"format": "ShareGroup", "topics": [{"origin": orders}]}
+    key = await redrive(here, "again", dlq, to, ordering="AcceptReordering")  # the origin has newer records
     progress = (await done(here, key, tmp_path, guarded))["progress"]
     assert (progress["records"], progress["unresolvable"]) == (0, 1)
     assert "the topic was deleted and created again since" in progress["invalidRecords"][0]["reason"]
