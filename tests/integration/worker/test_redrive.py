@@ -240,10 +240,7 @@ async def test_a_record_that_is_still_invalid_becomes_a_dead_letter_again_until_
     assert plain(records(await asyncio.to_thread(read_back, guarded, payments))) == {0: [(b"c", b'"x"', (COUNT, b"1"))]}
     (letter,) = records(await asyncio.to_thread(read_back, guarded, again))[0]
     assert (*letter[:2], list(letter[3][:3])) == letters[1]
-    assert letter[3][4:] == (
-        ("sluice-dead-letter-source", f"{dlq}/0/1".encode()),
-        ("sluice-dead-letter-job", f"{here.namespace}/back".encode()),
-    )
+    assert letter[3][4:] == (("sluice-dead-letter-job", f"{here.namespace}/back".encode()),)
 
     # Its first headers still say where it comes from.
     await schema("orders", orders, 2, "string")

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from sluice.api.dead_letters import SOURCE_HEADER
 from sluice.kafka.record_errors import CorruptBatchError, RefusedError
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
@@ -303,7 +304,9 @@ class BatchOpener:
             output.invalid = len(wrong)
             output.samples = output.samples or validators.samples(columns, wrong)
             if (dead := self.rules.values.dead_letters) is not None:
-                output.letters = dead_letters(dead, columns, wrong, codec, self.source, self.where)
+                # A Redrive of Sluice's own dead letters adds no further source, because the latest is their origin.
+                source = None if SOURCE_HEADER.startswith(self.rules.drop_prefixes) else self.source
+                output.letters = dead_letters(dead, columns, wrong, codec, source, self.where)
 
     def _in_range(self, columns: RecordColumns, position: int) -> Mask:
         in_range = (columns.offsets >= position) & (columns.offsets < self.end)

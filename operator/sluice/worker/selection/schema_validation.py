@@ -87,9 +87,9 @@ def _explain_invalid(where: str, bad: InvalidSample) -> str:
 
 
 def dead_letters(
-    rule: DeadLetterTopic, columns: RecordColumns, wrong: Wrong, codec: int, source: str, where: str
+    rule: DeadLetterTopic, columns: RecordColumns, wrong: Wrong, codec: int, source: str | None, where: str
 ) -> tuple[DeadLetterBatch, ...]:
-    """Batches with these records for the dead-letter topic. Added headers say why, and where they come from.
+    """Batches with these records for the dead-letter topic. Added headers say why, and name their ``source``.
 
     Raises:
         RefusedError: a record is too large for it.
@@ -100,8 +100,9 @@ def dead_letters(
         offset = int(columns.offsets[index])
         present = columns.data[int(columns.headers_at[index]) : int(columns.ends[index])]
         why = encode_header(REASON_HEADER, invalid_sample(offset, reason).reason.encode())
-        place = encode_header(SOURCE_HEADER, f"{source}/{offset}".encode())
-        added = (why, place, job)
+        added = (
+            (why, job) if source is None else (why, encode_header(SOURCE_HEADER, f"{source}/{offset}".encode()), job)
+        )
         tails.append(varint(int(columns.counts[index]) + len(added)) + present + b"".join(added))
     chosen = np.array([index for index, _ in wrong], np.int64)
     parts = [ByteRanges.table(tails, np.arange(len(tails)))]

@@ -55,7 +55,7 @@ def redriven(log: list[SourceBatch], rules: RedriveRules = RULES, values: ValueR
         to_ms=None,
         max_batch_bytes=LIMIT,
         where="dlq-0",
-        rules=replace(MARKS, values=values),
+        rules=replace(MARKS, values=values, drop_prefixes=failure_header_prefixes(DeadLetterFormat(rules.format))),
         source="dlq/0",
         routing=by,
     )

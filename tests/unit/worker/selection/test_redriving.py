@@ -44,6 +44,7 @@ from tests.unit.worker.selection.dead_letters import (
     MARKS,
     RULES,
     SHARE,
+    SLUICE,
     SMALL_RYE,
     SPRING,
     WAYS,
@@ -314,6 +315,17 @@ def test_values_are_held_to_what_they_should_be_where_they_go() -> None:
     assert [dict(row[2])["sluice-dead-letter-source"] for row in letters] == [b"dlq/0/1", b"dlq/0/2"]
     with pytest.raises(InvalidRecordError, match=r"dlq-0, offset 1: the value is invalid: .*\(for topic orders\)"):
         redriven([SourceBatch(rows[:2], 0)], values=ValueRule(None, "Fail", by_target=OF_TARGETS))
+
+
+def test_a_replays_dead_letter_that_is_still_invalid_keeps_its_origin() -> None:
+    dead = DeadLetterTopic("dead", "id", LIMIT, "ns/job")
+    values = ValueRule(None, "DeadLetter", dead_letters=dead, by_target=OF_TARGETS)
+    row: Row = (b"k", TEXT, headers_of(SLUICE, RecordOrigin("orders", 2)), 0)
+
+    pieces = redriven([SourceBatch([row], 0)], replace(RULES, format="Sluice"), values)
+
+    (letter,) = rows_of([OutputBatch(one.view, one.records, 0) for piece in pieces for one in piece.letters])
+    assert read(SLUICE, list(letter[2])) == RecordOrigin("orders", 2)
 
 
 def test_what_a_pointer_points_to_is_judged_and_the_pointer_is_the_dead_letter() -> None:
