@@ -29,6 +29,8 @@ NOT_OUT_OF_RECORDS = {
     "ReplayOutage": {"reason"},
     "ReplayPlan": {
         "gaps",
+        "ownerGroup",
+        "sharingGroups",
         "hash",
         "sourceTopicId",
         "targetTopicId",
