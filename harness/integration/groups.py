@@ -14,6 +14,7 @@ from harness.integration.world import World
 from harness.servers.kafka import KafkaCluster
 from harness.servers.librdkafka import librdkafka_config
 from harness.waiting import PATIENCE
+from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import NewTopic, TopicPartition
@@ -23,6 +24,16 @@ async def topic(here: World, name: str, partitions: int = 2) -> None:
     """A topic that keeps old records, and that every broker knows."""
     await here.admin.create_topics([NewTopic(name, partitions, 1, (("retention.ms", "-1"),))])
     await visible(here, name, partitions)
+
+
+async def create_snapshot_topic(here: World) -> None:
+    """Create the topic of the groups' snapshots, so that a group's first scan has no write left for the next one."""
+
+    async def is_writable() -> bool:
+        await SnapshotTopic(here.admin, lambda: None).write([], [(here.namespace, "none")])
+        return True
+
+    await eventually(is_writable, despite=KafkaUnreachableError)
 
 
 async def visible(here: World, name: str, partitions: int) -> None:

@@ -10,7 +10,16 @@ import pytest
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as ConfluentPartition
 
-from harness.integration.groups import commit, committed, member, produce, read_partition_metric, topic, visible
+from harness.integration.groups import (
+    commit,
+    committed,
+    create_snapshot_topic,
+    member,
+    produce,
+    read_partition_metric,
+    topic,
+    visible,
+)
 from harness.integration.waiting import eventually
 from harness.integration.world import World, open_world
 from harness.servers.kafka import KafkaCluster
@@ -28,6 +37,7 @@ HOUR_MS = 3_600_000
 async def here(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]:
     """A namespace with a Kafka of one broker."""
     async with open_world(kubeconfig, kafka) as made:
+        await create_snapshot_topic(made)
         yield made
 
 

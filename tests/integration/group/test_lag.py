@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer, Producer
 
-from harness.integration.groups import commit, member, produce, topic
+from harness.integration.groups import commit, create_snapshot_topic, member, produce, topic
 from harness.integration.waiting import eventually
 from harness.integration.world import World, open_world
 from harness.servers.kafka import KafkaCluster
@@ -31,6 +31,7 @@ HOUR_MS = 3_600_000
 async def here(kubeconfig: Path, kafka: KafkaCluster, patient: None) -> AsyncIterator[World]:
     """A namespace with a Kafka of one broker."""
     async with open_world(kubeconfig, kafka) as made:
+        await create_snapshot_topic(made)
         yield made
 
 
