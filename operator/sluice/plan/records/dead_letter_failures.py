@@ -9,7 +9,8 @@ from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
-_RETRY_TOPIC: Final = re.compile(rb"(?:^|[-._])(?:retry|dlt|dlq)(?:[-._]?\d++[a-z]{0,3})?$", re.IGNORECASE)
+_RETRY_TOPIC: Final = re.compile(rb"|[-._]?(?:retry|dlt|dlq)(?:[-._]?\d++[a-z]{0,3})?|.+_retry_\d+", re.IGNORECASE)
+"""A retry topic's name without that of its main topic. SmallRye's names begin with a channel instead."""
 _INT_BYTES: Final = 4
 
 
@@ -37,7 +38,8 @@ def choose_failure(
 ) -> tuple[FailureHeaders[bytes], FailureHeaders[bytes]] | None:
     """The names and values of the headers of the latest failure outside a retry topic, or else of the first failure.
 
-    A missing header has an empty value.
+    A topic such as ``payment-retry`` may have records of its own, so it is no retry topic of ``orders``. If in doubt,
+    the later failure counts, because the record certainly was in that topic. A missing header has an empty value.
     """
     values: defaultdict[bytes, deque[bytes]] = defaultdict(deque)
     failures = []
@@ -51,6 +53,6 @@ def choose_failure(
         # Applications use the names of Spring Cloud Stream too, but not its binary form.
         if names == CLOUD_STREAM and len(found.partition) != _INT_BYTES:
             continue
-        if chosen is None or not (found.topic == chosen[1].topic or _RETRY_TOPIC.search(found.topic)):
+        if chosen is None or not _RETRY_TOPIC.fullmatch(found.topic.removeprefix(chosen[1].topic)):
             chosen = names, found
     return chosen

@@ -48,10 +48,11 @@ def test_the_failure_before_the_retry_topics_has_the_origin_the_time_and_the_gro
     assert found == LetterFailure(RecordOrigin("shipments", 2), 2000, "shipping")
 
 
-def test_a_topic_about_retries_is_no_retry_topic():
-    found = find([*fail_in("orders", 1), *fail_in("retry-requests", 2)])
+@pytest.mark.parametrize("topic", ["retry-requests", "payment-retry", "orders-payment-retry", "audit.dlq"])
+def test_a_topic_that_isnt_named_as_a_retry_topic_of_the_earlier_one_is_the_origin(topic):
+    found = find([*fail_in("orders", 1), *fail_in(topic, 2)])
 
-    assert found.origin.topic == "retry-requests"
+    assert found.origin.topic == topic
 
 
 def test_a_damaged_latest_failure_doesnt_make_an_inherited_one_the_origin():
