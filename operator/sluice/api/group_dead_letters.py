@@ -35,7 +35,7 @@ class DeadLetters(Model):
     max_records: int | None = Field(
         default=None,
         ge=0,
-        description="Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the topic, no Redrive has selected it, and it wasn't given up.",
+        description="Highest allowed number of waiting dead letters, counted in offsets, which include transaction markers. A dead letter is waiting if it is in the topic, no Redrive has sent it, and it wasn't given up.",
     )
     max_seconds: int | None = Field(
         default=None, ge=0, description="Highest allowed age of the oldest waiting dead letter, in seconds."

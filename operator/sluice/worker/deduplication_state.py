@@ -6,7 +6,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from sluice.api.choices import DeadLetterFormat
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
@@ -39,8 +38,7 @@ class SeenKeys:
         """Deduplication state of a partition whose records follow ``rules``."""
         if source not in self._deduplicators:
             mark = f"{source.topic}/{source.partition}"
-            format_ = None if redrive is None else DeadLetterFormat(redrive.format)
-            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take, format_)
+            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take, redrive)
         return self._deduplicators[source]
 
     async def learn(

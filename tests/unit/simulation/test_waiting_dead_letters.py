@@ -184,6 +184,28 @@ def test_latest_per_key_settles_the_older_dead_letters_of_the_same_topic_and_key
     assert count_values(simulation, "refunds") == once_each("refund")
 
 
+def test_latest_per_key_settles_no_dead_letter_of_an_origin_that_it_skips(simulation, reader):
+    fail(simulation, letter("first", origin="refunds"), letter("second", origin="refunds"), letter("order"))
+
+    told = reader.run(f"{CREATE.format('latest')} --latest-per-key --skip-unroutable")
+    reader.follow(told, "replay watch", exit_code=3)
+
+    assert count_waiting(reader) == 2
+
+
+def test_a_skipped_stray_stops_the_next_redrive_with_advice_that_ends_this(simulation, reader):
+    fail(simulation, letter("stray", origin="refunds"))
+    reader.run("group redrive billing --skip-unroutable", exit_code=3)
+    fail(simulation, letter("order"))
+
+    told = reader.run("group redrive billing", exit_code=1)
+    reader.run("group dismiss billing --only 0:0 --yes")
+    reader.run("group redrive billing")
+
+    assert "give it up with kubectl sluice group dismiss --only" in told
+    assert count_values(simulation, "orders") == once_each("order")
+
+
 def test_a_redrive_doesnt_put_an_old_value_behind_that_of_a_producer_which_has_paused(simulation, reader):
     now_ms = simulation.kafka.now_ms()
     fail(simulation, letter("old", time_ms=now_ms - 7_200_000))

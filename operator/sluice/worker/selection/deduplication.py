@@ -29,7 +29,7 @@ from sluice.worker.selection.deduplication_hash_table import (
     hash_values,
 )
 from sluice.worker.selection.key_and_header_match import compile_matcher
-from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 from sluice.worker.selection.tombstones import TombstoneKeeper
 
 _MOST_DIGITS: Final = 18
@@ -64,10 +64,10 @@ class Deduplicator:
     """
 
     def __init__(
-        self, rules: RecordRules, source: str, take: Callable[[int], None], format_: DeadLetterFormat | None = None
+        self, rules: RecordRules, source: str, take: Callable[[int], None], redrive: RedriveRules | None = None
     ) -> None:
-        """``take`` charges stored entries to the worker's budget. ``format_`` is set for dead letters."""
-        self._format = format_
+        """``take`` charges stored entries to the worker's budget. ``redrive`` is set for dead letters."""
+        self._redrive = redrive
         self._place = f"{rules.origin}{source}/".encode()
         self._matcher = compile_matcher(rules)
         self._identity = make_id_reader(rules) if rules.skip_present else None
@@ -109,13 +109,18 @@ class Deduplicator:
             self._latest.add(hashes, columns.offsets[keyed])
 
     def _hash_keys(self, columns: RecordColumns, among: Mask) -> tuple[Ints, Ints]:
-        """As `hash_keyed_records`, but a dead letter doesn't replace one with the same key from another topic."""
+        """As `hash_keyed_records`, but a dead letter replaces only those of its origin, and a stray replaces none."""
         keyed, hashes = hash_keyed_records(columns, among)
-        if self._format is None:
+        if self._redrive is None:
             return keyed, hashes
+        format_, listed = DeadLetterFormat(self._redrive.format), {way.origin for way in self._redrive.ways}
         places = zip(*(one[keyed].tolist() for one in (columns.headers_at, columns.ends, columns.counts)), strict=True)
-        origins = (read_origin(self._format, columns.data, read_headers(columns.data, *place)) for place in places)
-        return keyed, hashes ^ np.array([hash(origin and origin.topic) for origin in origins], np.int64)
+        origins = (read_origin(format_, columns.data, read_headers(columns.data, *place)) for place in places)
+        scopes = [
+            hash(origin.topic if origin and origin.topic in listed else (offset,))
+            for origin, offset in zip(origins, columns.offsets[keyed].tolist(), strict=True)
+        ]
+        return keyed, hashes ^ np.array(scopes, np.int64)
 
     def learn_tombstones(self, columns: RecordColumns, in_range: Mask) -> None:
         """Remember the keys that the records ``in_range`` delete. Raises as `EntryBudget.take`."""

@@ -47,7 +47,8 @@ def explain_too_many_gaps(plan: ReplayPlan) -> str | None:
     if count <= MOST_RANGES:
         return None
     return (
-        "the dead letters are too scattered for one plan: choose fewer partitions or an earlier end, and handle the "
-        f"rest afterwards. The plan would have to leave out {count:,} separate ranges of offsets, and it can store "
+        "the dead letters are too scattered for one plan: choose fewer partitions or an earlier end, for example with "
+        "kubectl sluice replay create --dead-letters-of GROUP --to PARTITION:OFFSET, and handle the rest afterwards. "
+        f"The plan would have to leave out {count:,} separate ranges of offsets, and it can store "
         f"at most {MOST_RANGES:,}"
     )
