@@ -188,6 +188,81 @@ def test_another_groups_dead_letters_in_another_format_dont_stop_a_redrive(simul
     assert count_waiting(simulation, "shipping") >= 1
 
 
+def test_failure_headers_that_another_format_has_inherited_dont_make_a_dead_letter_ones_own(simulation, team):
+    run_for(simulation, "orders", "dismiss")
+    add_group(simulation, team, team.other_topic)
+    (record,) = simulation.kafka.produce(team.other_topic, 0, NewRecord(b"k", b"refund"))
+    _, _, inherited, _ = write_dead_letter("Spring", team.name, 0, record)
+    key, value, headers, _ = write_dead_letter("Connect", team.other_topic, 0, record)
+    simulation.kafka.produce(team.letters, 0, NewRecord(key, value, (*inherited, *headers)))
+
+    result = run_for(simulation, "orders", "redrive")
+
+    assert "1 dead letter of other groups wasn't sent" in " ".join(result.output.split())
+    assert count_waiting(simulation, "shipping") == 1
+
+
+def test_a_dismissal_leaves_the_dead_letters_of_an_unlisted_topic_to_the_other_groups(simulation, team):
+    add_group(simulation, team, "parcels")
+    run_for(simulation, "orders", "dismiss")
+    unlisted = team.fail(2, team.other_topic)
+
+    run_for(simulation, "orders", "dismiss")
+    run_for(simulation, "shipping", "redrive", "--topic", team.other_topic)
+
+    assert team.count_sent() == dict.fromkeys(unlisted, 1)
+
+
+def share_orders_with_shipping(simulation, team):
+    """Leave one dead letter of each group waiting."""
+    run_for(simulation, "orders", "dismiss")
+    add_group(simulation, team)
+    for group in ("shipping", "orders"):
+        fail_in_group(simulation, team, group, group.encode())
+
+
+def delete_shipping(simulation):
+    simulation.delete(Key("ConsumerGroup", "shop", "shipping"))
+    simulation.wait(20)
+
+
+@pytest.mark.parametrize(("verb", "sent"), [("redrive", {b"shipping": 1}), ("dismiss", {})])
+def test_what_a_deleted_group_has_sent_or_given_up_isnt_sent_for_the_remaining_one(simulation, team, verb, sent):
+    share_orders_with_shipping(simulation, team)
+    run_for(simulation, "shipping", verb)
+    delete_shipping(simulation)
+
+    result = run_for(simulation, "orders", "redrive")
+
+    assert result.exit_code == 0, result.output
+    assert team.count_sent() == {b"orders": 1, **sent}
+
+
+def test_a_group_that_takes_over_a_topic_doesnt_send_again_what_the_earlier_reader_has_sent(simulation, team):
+    add_group(simulation, team, team.other_topic)
+    refunds = team.fail(2, team.other_topic)
+    run_for(simulation, "shipping", "redrive")
+    add_group(simulation, team, "parcels")
+
+    result = run_for(simulation, "orders", "redrive", "--topic", team.name, "--topic", team.other_topic)
+
+    assert "even if another group has already sent them" in " ".join(result.output.split())
+    assert team.count_sent() == dict.fromkeys(refunds, 1)
+
+
+def test_a_groups_dead_letters_still_wait_after_its_object_was_away_during_a_redrive(simulation, team):
+    share_orders_with_shipping(simulation, team)
+    run_for(simulation, "orders", "redrive")
+    delete_shipping(simulation)
+    fail_in_group(simulation, team, "orders", b"later")
+    run_for(simulation, "orders", "redrive")
+    add_group(simulation, team)
+
+    run_for(simulation, "shipping", "redrive")
+
+    assert team.count_sent() == {b"orders": 1, b"later": 1, b"shipping": 1}
+
+
 def test_a_worker_stops_at_an_unclear_dead_letter_that_planning_hasnt_read(simulation, team, monkeypatch):
     monkeypatch.setattr(dead_letter_headers, "_MOST_FETCHES", 0)
     add_group(simulation, team)

@@ -64,10 +64,16 @@ def find_failure(format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes
 
 
 def find_failure_in_any_format(
-    first: DeadLetterFormat | None, headers: Sequence[tuple[bytes, bytes | None]]
+    own: DeadLetterFormat | None, headers: Sequence[tuple[bytes, bytes | None]]
 ) -> LetterFailure:
-    """As `find_failure`, for a topic whose groups may use other formats than the ``first``."""
-    failures = (find_failure(format_, headers) for format_ in (first, *DeadLetterFormat) if format_)
+    """As `find_failure`, for a topic whose groups may use other formats than the ``own``.
+
+    Headers of several formats were inherited, except the last ones. Only SmallRye puts its headers in front.
+    """
+    formats = [_FORMATS[name] for name, _ in reversed(headers) if name in _FORMATS]
+    if own is DeadLetterFormat.SMALL_RYE:
+        formats.insert(0, own)
+    failures = (find_failure(format_, headers) for format_ in formats)
     return next((failure for failure in failures if failure.origin), LetterFailure())
 
 
@@ -127,6 +133,7 @@ _CLIENTS: Final[dict[DeadLetterFormat, tuple[FailureHeaders[bytes], ...]]] = {
     DeadLetterFormat.STREAMS: (name_headers("__streams.errors."),),
 }
 _NAMES: Final = {format_: {names.topic: names for names in clients} for format_, clients in _CLIENTS.items()}
+_FORMATS: Final = {name: format_ for format_, names in _NAMES.items() for name in names}
 _WANTED: Final = {format_: frozenset[bytes]().union(*clients) for format_, clients in _CLIENTS.items()}
 _PREFIXES: Final[dict[DeadLetterFormat, tuple[str, ...]]] = {
     DeadLetterFormat.CONNECT: ("__connect.errors.",),

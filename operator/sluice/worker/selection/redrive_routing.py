@@ -22,7 +22,6 @@ from sluice.plan.streams_applications import has_internal_name
 from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import (
-    LetterFailure,
     RecordOrigin,
     find_failure_in_any_format,
     format_of,
@@ -203,8 +202,8 @@ class RedriveRouting:
         letters = []
         for at, end, count, offset, is_empty, has_key in rows:
             headers = read_headers(data, at, end, count)
-            origin, time_ms, _ = failure = read_letter_failure(self._format, data, headers)
-            owner = self._find_owner(data, headers, failure)
+            origin, time_ms, _ = read_letter_failure(self._format, data, headers)
+            owner = self._find_owner(data, headers)
             # Without a key and a value, it only points to its original, which is impossible without an offset.
             if is_empty and self.originals is not None and origin is not None and origin.offset is None:
                 origin = None
@@ -213,12 +212,12 @@ class RedriveRouting:
             letters.append(_Letter(origin, replays, time_ms, lacks.get(offset), has_key, is_without_content, owner))
         return letters
 
-    def _find_owner(self, data: bytes, headers: Sequence[Header], failure: LetterFailure) -> LetterOwner:
+    def _find_owner(self, data: bytes, headers: Sequence[Header]) -> LetterOwner:
         if self._rules.sharing is None:
             return LetterOwner.OWN
-        if failure.origin is None:
-            failure = find_failure_in_any_format(None, [(h.name, data[h.begin : h.end]) for h in headers if not h.null])
-        return self._rules.sharing.find_owner(failure.origin.topic if failure.origin else None, failure.group)
+        values = [(header.name, data[header.begin : header.end]) for header in headers if not header.null]
+        origin, _, named = find_failure_in_any_format(self._format, values)
+        return self._rules.sharing.find_owner(origin.topic if origin else None, named)
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition. `_by_key` then corrects it where the key decides."""
@@ -327,6 +326,7 @@ def _explain_unroutable(where: str, offset: int, why: str) -> str:
         f"{where}, offset {offset}: the record can't be sent back: {why}. To continue and skip such records, "
         "delete this ReplayJob, and create it again with spec.redrive.onUnroutable: Skip or with "
         "kubectl sluice group redrive --skip-unroutable (replay create has the same flag). To send the record too, "
-        "correct spec.redrive.topics or spec.redrive.format instead. Records that were already sent remain in their "
-        "targets"
+        "correct spec.redrive.topics or spec.redrive.format instead. A skipped record still waits, and stops later "
+        "Redrives until you give it up with kubectl sluice group dismiss --only. Records that were already sent remain "
+        "in their targets"
     )

@@ -328,8 +328,10 @@ async def plan_redrive(
     if (requested := result.plan or result.refused_plan) is None:
         return result, observed
     plan = await asyncio.to_thread(keep_waiting, spec, requested, start)
-    require_no_rival_among(start, {n: offsets for n, offsets in list_planned_offsets(plan).items() if n in reached})
-    plan, _ = await add_sharing_groups(context, admin, job, plan, observed.source, spec.redrive.format)
+    waiting = {number: offsets for number, offsets in list_planned_offsets(plan).items() if number in reached}
+    require_no_rival_among(start, waiting)
+    earlier = start.find_earlier_owners(waiting)
+    plan, _ = await add_sharing_groups(context, admin, job, plan, observed.source, spec.redrive.format, earlier)
     plan = with_plan_hash(spec, plan) if plan.sharing_groups else plan
     if not plan.offsets:
         plan = add_warnings(plan, start.warn_of_takers({n: one.stable for n, one in observed.partitions.items()}))

@@ -28,7 +28,7 @@ from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
 from sluice.plan.times import round_to_ms_or_none
-from sluice.worker.selection.dead_letter_origin import find_failure
+from sluice.worker.selection.dead_letter_origin import find_failure, find_failure_in_any_format
 
 _PARTITIONS: Final = 16
 """Partitions whose keys or sizes are sampled. The topics of one replay share them, but each gets at least two."""
@@ -83,7 +83,7 @@ class RangeSampler:
             return True
         redrive, headers = self._spec.redrive, _list_headers(record)
         counts = (parse_replay_count(value or b"") for name, value in headers if name == COUNT_HEADER.encode())
-        origin, _, group = find_failure(redrive.format, headers)
+        origin, _, group = (find_failure_in_any_format if self._sharing else find_failure)(redrive.format, headers)
         if origin and self._sharing and self._sharing.find_owner(origin.topic, group) is LetterOwner.OTHER:
             return False
         has_route = origin is not None and any(route.origin == origin.topic for route in redrive.topics)

@@ -1,7 +1,9 @@
 """Reads whose dead letters a Redrive or a dismissal is about, if several groups share their topic."""
 
 from collections import Counter
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from types import MappingProxyType
 
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.objects import ReplayJob
@@ -36,17 +38,25 @@ async def add_sharing_groups(
     plan: ReplayPlan,
     topic: TopicDescription,
     format_: DeadLetterFormat | None,
+    earlier: Mapping[str, Collection[str]] = MappingProxyType({}),
 ) -> tuple[ReplayPlan, int]:
-    """Add the groups and their risk to a plan. Also return how many of its offsets may be those of other groups."""
+    """Add the groups and their risk to a plan. Also return how many of its offsets may be those of other groups.
+
+    The ``earlier`` groups have taken dead letters of these topics in the plan's range, and may since have been deleted.
+    """
     sharing = find_groups_of(context, job)
-    if len(sharing.topics.keys() - {""}) <= 1:
+    merged = {name: sorted({*sharing.topics.get(name, ()), *origins}) for name, origins in earlier.items()}
+    sharing = sharing._replace(topics={**sharing.topics, **merged})
+    if len(sharing.topics.keys() - {""}) <= 1 and not earlier:
         return plan, 0
 
     def find_owner(headers: Headers) -> LetterOwner:
         origin, _, named = find_failure_in_any_format(format_, headers)
-        if origin is None:  # it may be anybody's, unless a person has chosen it
-            return LetterOwner.OWN if job.spec.source.positions else LetterOwner.OTHER
-        return sharing.find_owner(origin.topic, named)
+        owner = sharing.find_owner(origin.topic if origin else None, named)
+        is_stray = origin is None or origin.topic not in sharing.topics[sharing.own]
+        if owner is LetterOwner.OWN and is_stray and named != sharing.own and not job.spec.source.positions:
+            return LetterOwner.OTHER  # it may be anybody's, unless a person has chosen it
+        return owner
 
     owners = Counter[LetterOwner]()
     is_complete = False

@@ -8,6 +8,7 @@ back, even if the progress of a still earlier Redrive is no longer known.
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final, NamedTuple
 
 from sluice.api.objects import Key
@@ -53,6 +54,10 @@ class WaitingStart:
         self._firsts = firsts
         # Offsets in which no dead letter waits any more.
         self._passed: set[_Span] = set()
+        # Offsets that a replay from Waiting has left out.
+        self._left_out: set[_Span] = set()
+        # Offsets in which another group has taken only its own dead letters, by that group and its origins.
+        self._mixed: defaultdict[tuple[str, frozenset[str]], list[_Span]] = defaultdict(list)
         # The unread offsets of each replay that hasn't ended, by the replay's name.
         self._unfinished: dict[str, list[_Span]] = {}
         # The offsets that each replay from before a restore may have handled, by the replay's time and name.
@@ -77,15 +82,16 @@ class WaitingStart:
             self._accepted.update(self._list_spans(list_planned_offsets(other.plan)))
         # A replay that started at Waiting shows that no dead letter waited before its start.
         if other.from_waiting and self._has_same_letters(other):
-            self._passed.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
-            self._passed.update(self._list_spans(read_gaps(other.plan)))
+            self._left_out.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
+            self._left_out.update(self._list_spans(read_gaps(other.plan)))
         # Such a Redrive's offsets count only where going back to them could send a dead letter twice.
         if other.hides_unroutable and not (other.counts.records and self._shares_origin(other)):
             return
+        handled = list(self._list_spans(_find_handled(other)))
         # The offsets include those of other groups' dead letters, and nothing tells which they are.
         if other.counts.foreign and not self._has_same_letters(other):
+            self._mixed[other.plan.owner_group or "", other.origins] += handled
             return
-        handled = list(self._list_spans(_find_handled(other)))
         self._passed.update(handled)
         # Warnings only mention replays that have taken dead letters which the topic still contains.
         if any(span.end > self._firsts[span.partition] for span in handled):
@@ -122,15 +128,25 @@ class WaitingStart:
         return {number: OffsetRanges.between(self._firsts[number], ends[number]) - passed[number] for number in passed}
 
     def _merge_passed(self) -> dict[int, OffsetRanges]:
+        # A group's later replays leave out its mixed offsets, even if they no longer know of the other groups.
+        left_out, mixed = _merge_spans(self._left_out), _merge_spans(chain.from_iterable(self._mixed.values()))
         passed = _merge_spans(self._passed)
-        return {number: passed.get(number, NO_OFFSETS) for number in self._firsts}
+        return {
+            number: passed.get(number, NO_OFFSETS) | (left_out.get(number, NO_OFFSETS) - mixed.get(number, NO_OFFSETS))
+            for number in self._firsts
+        }
+
+    def find_earlier_owners(self, offsets: RangesByPartition) -> dict[str, set[str]]:
+        """The other groups that have taken their dead letters among these offsets, with their origins at that time."""
+        owners: dict[str, set[str]] = {}
+        for (group, origins), spans in self._mixed.items():
+            if group and _overlaps(offsets, spans):
+                owners.setdefault(group, set()).update(origins)
+        return owners
 
     def find_rival_among(self, offsets: RangesByPartition) -> str | None:
         """The name of a ReplayJob that hasn't ended, and has yet to read some of these offsets."""
-        for name, unread in self._unfinished.items():
-            if any(offsets.get(number, NO_OFFSETS).within(start, end) for number, start, end in unread):
-                return name
-        return None
+        return next((name for name, unread in self._unfinished.items() if _overlaps(offsets, unread)), None)
 
     def list_takers(self) -> list[str]:
         """The latest Redrives and dismissals that have taken dead letters, in words, the newest first."""
@@ -184,6 +200,10 @@ def _merge_spans(spans: Iterable[_Span]) -> dict[int, OffsetRanges]:
     for number, start, end in spans:
         ranges[number].append((start, end))
     return {number: OffsetRanges.of(some) for number, some in ranges.items()}
+
+
+def _overlaps(offsets: RangesByPartition, spans: Iterable[_Span]) -> bool:
+    return any(offsets.get(number, NO_OFFSETS).within(start, end) for number, start, end in spans)
 
 
 def _has_sent_all_waiting_again(other: EarlierReplay) -> bool:

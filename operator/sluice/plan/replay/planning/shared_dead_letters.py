@@ -37,7 +37,8 @@ def read_sharing_groups(plan: ReplayPlan, *, takes_unclear: bool = False) -> Sha
 def warn_of_unclear_owners(topic: str, rivals: Sequence[str], *, has_group: bool, is_dismissal: bool) -> str:
     """Some of the plan's dead letters come from a topic that these other groups read too."""
     why = "their headers don't say which group has failed" if has_group else "spec.source.deadLettersOf isn't set"
-    effect = "given up too. Choose some with spec.source.positions, or give" if is_dismissal else "sent too. Give"
+    sent = "sent too, even if another group has already sent them or given them up. Give"
+    effect = "given up too. Choose some with spec.source.positions, or give" if is_dismissal else sent
     return (
         f"some of these dead letters may belong to {name_items('group', rivals)}, because several groups share {topic} "
         f"and {why}. They would be {effect} each group its own dead-letter topic"
