@@ -20,14 +20,15 @@ from tests.unit.plan.replay.worker_pods import pod
 FAILED_JOB = {"status": {"conditions": [{"type": "Failed", "status": "True"}]}}
 
 
-def test_a_group_that_lagged_before_an_upgrade_keeps_its_message_and_needs_the_margin() -> None:
+def test_a_group_that_lagged_before_an_upgrade_keeps_its_numbers_and_needs_the_margin() -> None:
     message = (
         "lag is above lagObjective.maxRecords (1,000): about 12,000 records are not consumed, 7,500 of them in a-b-10; "
         "lag is still near lagObjective.maxSeconds (60): the next record is about 57 seconds old in c-0"
     )
     lags = {TopicPartition("a-b", 10): Lag(8000, 1.0), TopicPartition("c", 0): Lag(5000, 55.0)}
     objective = LagObjective(max_records=1000, max_seconds=60)
-    assert assess_lag(objective, lags, translate_lag_message(message)).message == message
+    verdict = assess_lag(objective, lags, translate_lag_message(message))
+    assert verdict.message == message.replace("12,000 records", "12,000 offsets")
     assert [excess.limit for excess in assess_lag(objective, lags).excesses] == ["maxRecords"]
 
 
