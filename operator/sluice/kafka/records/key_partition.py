@@ -6,15 +6,9 @@ from typing import Final
 from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import Partitioner
-from sluice.plan.records.key_partitioning import KeyPlacement
 
 FNV_BASIS: Final = 0x811C9DC5
 FNV_PRIME: Final = 0x01000193
-
-
-def find_partition(key: bytes, placement: KeyPlacement) -> int:
-    """The partition of a key. Raises ValueError unless ``placement.can_place_keys``."""
-    return 0 if placement.partitions == 1 else hash_key(key, placement.partitioner) % placement.partitions
 
 
 def hash_key(key: bytes, partitioner: Partitioner) -> int:

@@ -14,10 +14,9 @@ from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.column_row_conversion import read_row
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.headers import prefix_length
-from sluice.kafka.records.key_partition import find_partition
+from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment
@@ -505,6 +504,4 @@ def test_by_key_the_previous_partition_counts_only_for_records_without_a_key(par
     assert found == {None: 4 % partitions} | {key: HASHES[partitioner](key) % partitions for key in placed}
     assert sum(piece.unroutable for piece in pieces) == len(sent) - len(found)
     if partitioner != "Custom":
-        assert all(
-            find_partition(key, KeyPlacement(partitions, Partitioner(partitioner))) == found[key] for key in placed
-        )
+        assert all(hash_key(key, Partitioner(partitioner)) % partitions == found[key] for key in placed)
