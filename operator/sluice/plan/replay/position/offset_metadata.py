@@ -198,7 +198,7 @@ class Counts:
         problems = f"{_PROBLEMS}{serialize_problems(self.problems)}|" if self.problems else ""
         ranges = "" if handled is None else f"{_HANDLED}{handled.to_text()}|"
         clock = "" if event is None else f";t={event}"
-        if len(f"{text};h={problems}{ranges}{pause}{clock}".encode()) > _MOST_BYTES:
+        if problems and len(f"{text};h={problems}{ranges}{pause}{clock}".encode()) > _MOST_BYTES:
             problems = f"{_PROBLEMS}{serialize_problems(one._replace(reason='…') for one in self.problems)}|"
         pause = problems + ranges + pause
         if note or pause:

@@ -2,9 +2,13 @@
 
 import pytest
 
+from sluice.api.choices import ExpressionProblem
 from sluice.plan.offset_ranges import OffsetRanges
+from sluice.plan.replay.position import handled_offsets
+from sluice.plan.replay.position.expression_problems import ProblemCount
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import (
+    NUMBERS,
     Counts,
     InvalidSample,
     PartitionOwner,
@@ -40,11 +44,38 @@ def test_metadata_without_counts_has_no_other_parts(text, is_own):
     assert (position_owner(text), transaction_of(text)) == (None, "")
 
 
-@pytest.mark.parametrize("excess", [0, 1])
-def test_handled_offsets_and_samples_are_left_out_only_if_kafka_would_reject_them(excess):
-    def fill(counts, **parts):
-        room = MOST_BYTES - len(counts.to_offset_metadata(pause="é", event=1, **parts).encode())
-        return counts.to_offset_metadata(pause="é" + "x" * (room + excess), event=1, **parts)
+def fill(counts, excess, **parts):
+    """Metadata whose pause makes it longer than Kafka's limit by ``excess`` bytes, unless something gives way."""
+    room = MOST_BYTES - len(counts.to_offset_metadata(pause="é", event=1, **parts).encode())
+    return counts.to_offset_metadata(pause="é" + "x" * (room + excess), event=1, **parts)
 
-    assert handled_of(fill(Counts(), handled=HANDLED)) == (None if excess else HANDLED)
-    assert Counts.parse(fill(SAMPLED)).samples == (() if excess else SAMPLED.samples)
+
+@pytest.mark.parametrize("excess", [0, 1])
+def test_samples_are_left_out_only_if_kafka_would_reject_them(excess):
+    assert Counts.parse(fill(SAMPLED, excess)).samples == (() if excess else SAMPLED.samples)
+
+
+@pytest.mark.parametrize("excess", [0, 1])
+def test_the_reasons_of_problems_make_room_for_the_handled_offsets(excess):
+    problem = ProblemCount(ExpressionProblem.OTHER, 2, 3, "the value has no such field")
+
+    text = fill(Counts(problems=(problem,)), excess, handled=HANDLED)
+
+    assert len(text.encode()) <= MOST_BYTES
+    assert handled_of(text) == HANDLED
+    assert Counts.parse(text).problems == (problem._replace(reason="…") if excess else problem,)
+
+
+def test_the_most_handled_offsets_fit_beside_every_problem_and_large_counts():
+    large = 10**12
+    problems = tuple(ProblemCount(cause, large, large, "x" * 1000) for cause in ExpressionProblem)
+    counts = Counts(**dict.fromkeys(NUMBERS, large), samples=SAMPLED.samples, problems=problems)
+    handled = HandledOffsets(998, OffsetRanges.of((start, start + 1) for start in range(0, 998, 2)))
+    assert len(handled.to_text()) > handled_offsets.MOST_BYTES - 4
+
+    text = counts.to_offset_metadata(
+        range(10**6, 10**6 + 50), "lag:7", large, PartitionOwner(2, 0), "11.3", handled=handled
+    )
+
+    assert len(text.encode()) <= MOST_BYTES
+    assert handled_of(text) == handled
