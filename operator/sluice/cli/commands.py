@@ -275,9 +275,9 @@ def import_(
 ) -> None:
     """Generate manifests for the topics, users and groups of an existing Kafka cluster.
 
-    Without --from-strimzi, applying the manifests changes nothing in Kafka. The command prints a report to standard
-    error. The exit code is 1 if the report lists anything as "not written", as "would stop a client", or to confirm
-    or correct.
+    Without --from-strimzi, applying the manifests changes no existing topic, user or group. The command prints a report
+    to standard error. The exit code is 1 if the report lists anything as "not written", as "would stop a client", or to
+    confirm or correct.
     """
     from sluice.cli.importing import run_import, run_strimzi, run_strimzi_with_cluster
 

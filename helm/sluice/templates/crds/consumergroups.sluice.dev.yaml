@@ -305,8 +305,9 @@ spec:
                   maxRecords:
                     minimum: 0
                     type: integer
-                    description: Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the
-                      topic, no Redrive has selected it, and it wasn't given up.
+                    description: Highest allowed number of waiting dead letters, counted in offsets, which include transaction
+                      markers. A dead letter is waiting if it is in the topic, no Redrive has sent it, and it wasn't given
+                      up.
                     format: int64
                   maxSeconds:
                     minimum: 0
