@@ -7,7 +7,7 @@ import pytest
 
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.times import format_time
-from tests.unit.engine.replay.planning.test_target_order import add_table, apply_part, hours_ago
+from tests.unit.engine.replay.planning.table_parts import add_table, apply_part, hours_ago
 
 FAILS_EVERY = 10
 

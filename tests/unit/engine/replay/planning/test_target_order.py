@@ -12,41 +12,15 @@ from sluice.engine.replay.planning import range_samples
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from sluice.plan.times import format_time
 from tests.unit.engine.replay.planning.failed_replays import SAID, delete, leave_failed_replay
+from tests.unit.engine.replay.planning.table_parts import HOURS, add_table, apply_part, hours_ago
 from tests.unit.engine.replay.replays import (
-    JOB,
     LOGIN,
-    JobHandle,
     deny_operator,
     put_cluster,
     put_topic,
     write_records,
 )
-
-HOURS = {"early": (9, 6), "late": (6, 3)}
-
-
-def hours_ago(hours):
-    return NOW - timedelta(hours=hours)
-
-
-def add_table(world, **config):
-    """Topic ``table`` has an early and a late part of ten records each, and ``copy`` is empty."""
-    world.kafka.create_topic("table", 1)
-    world.kafka.create_topic("copy", 1, config)
-    for hours in (8, 5):
-        write_records(world, 10, hours_ago(hours), "table", [0])
-
-
-def apply_part(world, part, name=None, read_to_end=None, **spec):
-    """Create the ReplayJob for a part of the table, and return its handle."""
-    job = JobHandle(world)
-    job.key = JOB._replace(name=name or part)
-    start, end = ({"time": format_time(hours_ago(hours))} for hours in HOURS[part])
-    source = {"topic": "table", "range": {"from": start, "to": end} | ({"readToEnd": True} if read_to_end else {})}
-    job.apply(uid=part, source=source, target={"topic": "copy"}, **spec)
-    return job
 
 
 async def finish(world, job, part):
