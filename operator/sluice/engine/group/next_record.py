@@ -18,18 +18,26 @@ _FETCH_BYTES: Final = (16 * 1024, *[1024 * 1024] * 16)
 
 async def find_next_record(admin: KafkaAdmin, topics: Topics, place: TopicPartition, offset: int) -> int | None:
     """The offset of the first committed record from ``offset`` on; None if there is none yet, or it can't be read."""
+    reached, is_record = await pass_gap(admin, topics, place, offset)
+    return reached if is_record else None
+
+
+async def pass_gap(admin: KafkaAdmin, topics: Topics, place: TopicPartition, offset: int) -> tuple[int, bool]:
+    """The first offset from ``offset`` on that may have a committed record, and whether it is known to have one."""
     for size in _FETCH_BYTES:
         answers = await admin.each_sample({place: (offset, size)}, topics, wait_ms=REMOTE_WAIT_MS)
         sample = answers.found.get(place)
         if sample is None:
-            return None
+            break
         found, next_offset = _search_sample(sample, place, offset)
-        if next_offset is None:
-            return found
-        if next_offset == offset or next_offset >= sample.stable:
-            return None
+        if found is not None:
+            return found, True
+        if next_offset is None or next_offset == offset:
+            break
         offset = next_offset
-    return None
+        if offset >= sample.stable:
+            break
+    return offset, False
 
 
 def _search_sample(sample: PartitionSample, place: TopicPartition, offset: int) -> tuple[int | None, int | None]:

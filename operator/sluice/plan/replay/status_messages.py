@@ -34,7 +34,7 @@ from sluice.plan.replay.planning.redrive import (
     sends_only_waiting,
 )
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
-from sluice.plan.replay.rewind.direction import is_open_ended_skip
+from sluice.plan.replay.rewind.direction import is_skip
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
 from sluice.plan.text import format_count, join_sentences, name_items
 from sluice.plan.times import format_rfc3339, format_time, to_utc
@@ -275,7 +275,7 @@ def explain_no_retry(job: ReplayJob, report: ReplayReport) -> ReplayReport:
     """Add to a refusal that it is final. A command's temporary dry run leaves nothing for the user to delete."""
     if report.phase is not ReplayPhase.REFUSED or (job.spec.dry_run and DRY_RUN_OF in job.annotations):
         return report
-    how = " with another name or spec.runId" if is_open_ended_skip(job.spec) else ""
+    how = " with another name or spec.runId" if is_skip(job.spec) else ""
     return replace(report, message=f"{report.message}. {_NOT_RETRIED}{how}")
 
 

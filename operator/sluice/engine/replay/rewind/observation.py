@@ -2,8 +2,11 @@
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import Final
 
 from sluice.api.replay_rewind import Rewind
+from sluice.engine.group.next_record import pass_gap
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.journal.rewind_positions import MarkedPositions
 from sluice.kafka.admin.client import KafkaAdmin
@@ -19,6 +22,9 @@ from sluice.plan.replay.rewind.new_group_offsets import (
     untouched_partitions,
 )
 from sluice.plan.times import round_to_ms
+
+_MOST_MARKERS: Final = 100
+"""A group that is further behind is taken to have unread records, so that a lagging group costs no reads."""
 
 
 async def observe_rewind(
@@ -49,7 +55,22 @@ async def observe_rewind(
 
     time_ms = None if rewind.to.time is None or not times else round_to_ms(rewind.to.time)
     named = names | ({topic.topic for topic in rewind.topics} or set(declared))
-    return await _observe(admin, rewind.group, found, named, places, time_ms, snapshot)
+    observed = await _observe(admin, rewind.group, found, named, places, time_ms, snapshot)
+    return await _pass_markers(admin, observed) if rewind.only_back and observed.group.empty else observed
+
+
+async def _pass_markers(admin: KafkaAdmin, observed: RewindInput) -> RewindInput:
+    """Find out where a group that is just before the requested time has only transaction markers left until then."""
+    bounds = dict(observed.bounds)
+    for place, of_place in observed.bounds.items():
+        if of_place.at_time is None or place not in observed.positions:
+            continue
+        goal = of_place.stable if of_place.at_time.offset is None else of_place.at_time.offset
+        position = max(observed.positions[place], of_place.start)
+        if 0 < goal - position <= _MOST_MARKERS:
+            reached, _ = await pass_gap(admin, observed.topics, place, position)
+            bounds[place] = replace(of_place, first_unread=reached)
+    return replace(observed, bounds=bounds)
 
 
 async def observe_for_undo(admin: KafkaAdmin, done: RewindPlan, found: MarkedPositions) -> RewindInput:

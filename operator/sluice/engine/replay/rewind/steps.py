@@ -56,7 +56,7 @@ from sluice.plan.replay.planning.refusal import explain_refusal
 from sluice.plan.replay.rewind import advance_approval, new_group_offsets
 from sluice.plan.replay.rewind.active_clients import ActiveClients, find_members
 from sluice.plan.replay.rewind.descriptions import find_only_skip
-from sluice.plan.replay.rewind.direction import apply_direction, is_open_ended_skip
+from sluice.plan.replay.rewind.direction import apply_direction, is_skip
 from sluice.plan.replay.rewind.new_group_offsets import RewindInput, RewindPlan, RewindPlanResult
 from sluice.plan.replay.rewind.plan_status import describe_rewind, rewind_status
 from sluice.plan.replay.rewind.refusal import explain_prevented_move, explain_second_rewind
@@ -317,7 +317,7 @@ class RewindSteps:
 
     async def _record_refused_skip(self, job: ReplayJob, ledger: RewindLedger, report: ReplayReport) -> ReplayReport:
         """If the report gives up a skip, record that, so that a GitOps tool can't make it skip later records."""
-        if report.phase in (ReplayPhase.REFUSED, ReplayPhase.FAILED) and is_open_ended_skip(job.spec):
+        if report.phase in (ReplayPhase.REFUSED, ReplayPhase.FAILED) and is_skip(job.spec):
             await ledger.write(replace(self._build_entry(job, RewindState.CANCELLED, None), refusal=report.message))
         return report
 

@@ -17,7 +17,7 @@ def apply_direction(spec: ReplayJobSpec) -> Rewind:
     rewind = spec.rewind
     if rewind.only_back or rewind.only_forward:
         return rewind
-    if _aims_ahead(rewind):
+    if rewind.to.at is Edge.LATEST or (rewind.to.shift or 0) > 0:
         return rewind.model_copy(update={"only_forward": True})
     # A snapshot moves the group forward if somebody has reset it by accident.
     if rewind.to.snapshot or rewind.to.snapshot_at or Risk.RECORDS_SKIPPED in (spec.accept or ()):
@@ -25,10 +25,8 @@ def apply_direction(spec: ReplayJobSpec) -> Rewind:
     return rewind.model_copy(update={"only_back": True})
 
 
-def is_open_ended_skip(spec: ReplayJobSpec) -> bool:
-    """Whether this is a Rewind that would skip other records if it ran later: one to ``Latest``, or by ``+N``."""
-    return spec.mode is Mode.REWIND and not (spec.dry_run or spec.rewind.only_back) and _aims_ahead(spec.rewind)
-
-
-def _aims_ahead(rewind: Rewind) -> bool:
-    return rewind.to.at is Edge.LATEST or (rewind.to.shift or 0) > 0
+def is_skip(spec: ReplayJobSpec) -> bool:
+    """Whether this is a Rewind that asks to skip records. If it ran later, it might skip others than were meant."""
+    if spec.mode is not Mode.REWIND or spec.dry_run or spec.rewind.only_back:
+        return False
+    return apply_direction(spec).only_forward or Risk.RECORDS_SKIPPED in (spec.accept or ())

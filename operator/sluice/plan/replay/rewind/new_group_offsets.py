@@ -50,6 +50,8 @@ class PartitionBounds:
     stable: int
     latest: int
     at_time: TimeStart | None = None
+    first_unread: int = 0
+    """From the group's offset up to this one, the partition is known to have no record that consumers get."""
 
 
 @dataclass(frozen=True)
@@ -602,7 +604,8 @@ def _choose_offset(rewind: Rewind, place: TopicPartition, observed: RewindInput,
         # The records before the start are deleted: nothing of them could be read any more.
         first_unread = max(before, first)
         if after > first_unread and rewind.only_back:
-            notes.stay.append(place)
+            if after > observed.bounds[place].first_unread:
+                notes.stay.append(place)
             return first_unread
         if after > first_unread:  # also on the way to a snapshot: the group may have been put back to read them again
             notes.skipped[place.topic] += after - first_unread

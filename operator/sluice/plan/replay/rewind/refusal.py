@@ -13,7 +13,9 @@ from sluice.plan.warnings.warning_codes import WarningCode
 def explain_prevented_move(spec: ReplayJobSpec, plan: RewindPlan, *, has_members: bool) -> str | None:
     """The refusal of a Rewind that moves nothing only because of a direction that its spec doesn't state; or None."""
     rewind = spec.rewind
-    if plan.moved or rewind.only_back or rewind.only_forward:
+    # A move forward that skips nothing only passes deleted records, which the consumers would do anyway.
+    is_moved = plan.skipped or any(move.shift <= 0 for move in plan.moved)
+    if is_moved or rewind.only_back or rewind.only_forward:
         return None
     # Members may have read further than they have committed. But an offset ahead of the group is most likely meant as
     # a skip, which must not wait until it can move the group back.

@@ -11,6 +11,7 @@ from sluice.api.replay import ReplayControl, ReplayPhase, Wanted
 from sluice.plan.late_requests import REQUEST_LIMIT
 from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.replay.rewind.advance_approval import find_approval_end
+from sluice.plan.replay.rewind.direction import is_skip
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.rewind.plan_status import (
     completed_rewind_status,
@@ -121,6 +122,8 @@ def report_skip_refused(job: ReplayJob, uid: str, at: str, why: str) -> ReplayRe
     """Report the recorded refusal of a skip, whose ReplayJob had this ``uid``."""
     if uid != job.uid:
         why = f"a Rewind with this name and spec was refused at {at}, and could skip more now. At that time, {why}"
+    if not is_skip(job.spec):  # its direction isn't a part of the ledger key
+        why += ". This Rewind therefore needs another name or spec.runId"
     return report_refused(why)
 
 

@@ -4,7 +4,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
 from sluice.api.objects import Key
+from sluice.plan.times import format_time
 from tests.unit.engine.replay.replays import JOB, put_object, write_records
 
 LATEST = {"at": "Latest"}
@@ -41,6 +43,36 @@ async def test_the_refused_skip_to_an_offset_runs_with_the_advised_field(world):
 
     await world.job.reconcile_until("Completed")
     assert world.rewind.list_offsets() == [40, 40, 40]
+
+
+async def test_passing_only_deleted_records_does_not_make_a_prevented_skip_a_success(world):
+    world.rewind.commit(3, 39, 39)
+
+    world.rewind.apply()
+
+    await world.job.reconcile_until("Refused")
+    assert "set spec.rewind.onlyForward" in world.job.message()
+
+
+@pytest.mark.parametrize("has_later_record", [False, True])
+@pytest.mark.parametrize(("committed", "phase"), [(101, "Completed"), (100, "Refused")])
+async def test_a_group_that_is_behind_a_time_only_by_transaction_markers_has_reached_it(
+    world, has_later_record, committed, phase
+):
+    kafka = world.kafka
+    for end in (kafka.commit, kafka.abort):  # the record 100 is the only one that consumers get
+        transaction = kafka.begin()
+        kafka.produce("orders", 0, NewRecord(timestamp=kafka.now_ms()), transaction=transaction)
+        end(transaction)
+    world.rewind.commit(committed)
+    world.now += timedelta(hours=1)
+    if has_later_record:
+        write_records(world, 1, world.now, topic="orders", partitions=[0])
+
+    world.rewind.apply({"time": format_time(world.now - timedelta(minutes=10))})
+
+    await world.job.reconcile_until(phase)
+    assert world.rewind.list_offsets() == [committed, 100, 100]
 
 
 async def test_a_stated_direction_that_prevents_every_move_is_a_success(world):
@@ -123,26 +155,48 @@ async def test_a_dry_run_keeps_no_rewind_from_running(world):
     assert world.rewind.list_offsets() == [51, 50, 50]
 
 
-async def refuse_for_members(world, to):
+def apply_rewind(world, to, fields, **spec):
+    world.job.apply(mode="Rewind", rewind={"group": "billing", "to": to, **fields}, **spec)
+
+
+async def refuse_for_members(world, to, fields=None, **spec):
     world.rewind.commit(50, 50, 50)
     world.rewind.join()
-    world.rewind.apply(to)
+    apply_rewind(world, to, fields or {}, **spec)
     await world.job.reconcile_until("Refused")
     world.rewind.leave()
     world.now += timedelta(days=3)
     write_records(world, 7, topic="orders")
 
 
-@pytest.mark.parametrize("to", [LATEST, {"shift": 1}])
-async def test_a_refused_skip_stays_refused_when_its_object_is_created_again(world, to):
-    await refuse_for_members(world, to)
+@pytest.mark.parametrize(
+    ("to", "fields", "spec"),
+    [
+        (LATEST, {}, {}),
+        ({"shift": 1}, {}, {}),
+        ({"offset": 60}, {"onlyForward": True}, {}),
+        ({"time": "2099-01-01T00:00:00Z"}, {"onlyForward": True}, {}),
+        ({"offset": 60}, {}, {"accept": ["RecordsSkipped"]}),
+    ],
+)
+async def test_a_refused_skip_stays_refused_when_its_object_is_created_again(world, to, fields, spec):
+    await refuse_for_members(world, to, fields, **spec)
 
-    world.rewind.apply(to, uid="2")
+    apply_rewind(world, to, fields, uid="2", **spec)
 
     await world.job.reconcile_until("Refused")
     assert "a Rewind with this name and spec was refused at" in world.job.message()
     assert "with another name or spec.runId" in world.job.message()
     assert world.rewind.moves == 0
+
+
+async def test_a_move_back_in_the_place_of_a_refused_skip_is_told_to_take_another_name(world):
+    await refuse_for_members(world, {"offset": 60}, {"onlyForward": True})
+
+    world.rewind.apply({"offset": 60}, uid="2")
+
+    await world.job.reconcile_until("Refused")
+    assert "another name or spec.runId" in world.job.message()
 
 
 @pytest.mark.parametrize(("to", "spec"), [({"shift": 1}, {"runId": "2"}), ({"shift": -1}, {})])
