@@ -417,7 +417,7 @@ async def _read_other_topics(scan: UnstartedGroups, newest: Mapping[Key, Snapsho
 
 def _find_vanished(scan: UnstartedGroups, group: ConsumerGroup) -> list[str]:
     committed = scan.committed[group_id(group)]
-    return vanished_topics(group.spec.topics, scan.history[group.key], committed, scan.known.topics)
+    return vanished_topics(group, scan.history[group.key], committed, scan.known.topics)
 
 
 def _has_lost_offsets(scan: UnstartedGroups, group: ConsumerGroup, loss: OffsetLoss | None) -> bool:

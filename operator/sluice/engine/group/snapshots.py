@@ -127,6 +127,8 @@ class SnapshotStep(GroupStep):
         if due := [work for work in works if work.causes]:
             await self._take(scan, due)
         for work in works:
+            if scan.cluster.key in self._refused_at:
+                _note_partitions(scan, work)
             self._note_idle(work)
             self._warn_of_trouble(work)
             self._measure_newest(work)
@@ -303,6 +305,14 @@ def _plan(scan: GroupScan, work: _GroupWork, *, was_idle: bool) -> None:
         work.causes.append(SnapshotCause.MANUAL)
     if work.causes or (status.active_at is None and work.seen.active_at is not None):
         work.status = schedule.with_activity(status, work.seen.active_at)
+
+
+def _note_partitions(scan: GroupScan, work: _GroupWork) -> None:
+    """Record that a group without snapshots has all its offsets, so that the next operator notices if one expires."""
+    observed = work.observed
+    status = work.status or SnapshotsStatus(cluster_id=scan.cluster_id)
+    if not status.kept and work.seen is not None and observed.lags.keys() <= observed.committed.keys():
+        work.status = status.model_copy(update={"partitions_hash": schedule.partitions_hash(work.seen.positions)})
 
 
 def _topic_ids(scan: GroupScan, work: _GroupWork, topics: ResultsByKey[str, TopicDescription]) -> dict[str, str] | None:

@@ -11,7 +11,7 @@ from sluice.api.group import ConsumerGroupSpec
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.api.objects import ConsumerGroup
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, RewoundOffsets, Snapshot
-from sluice.plan.group.snapshot_schedule import SAVE_INTERVAL
+from sluice.plan.group.snapshot_schedule import SAVE_INTERVAL, partitions_hash
 from sluice.plan.group.start_positions import KnownTopics, partitions_of
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.text import describe_partitions, name_items
@@ -138,14 +138,18 @@ def were_offsets_deleted(committed: Positions, active_at: datetime, retention: t
     return not committed and timedelta(0) <= now - active_at < retention * _MARGIN
 
 
-def vanished_topics(names: Iterable[str], history: KnownTopics, committed: Positions, topics: Topics) -> list[str]:
-    """Topics in which a group had offsets and has none now, though they are the same topics."""
-    standing = {place.topic for place in committed}
-    return [
-        name
-        for name in names
-        if name not in standing and name in topics and history.topic_ids.get(name) == topics[name].id
-    ]
+def vanished_topics(group: ConsumerGroup, history: KnownTopics, committed: Positions, topics: Topics) -> list[str]:
+    """Topics in which a group has lost offsets, though they are the same topics.
+
+    Beside other offsets, a missing one may never have been committed. Only the hash in the status shows that it was.
+    """
+    same = [name for name in group.spec.topics if name in topics and history.topic_ids.get(name) == topics[name].id]
+    missing = set(partitions_of(same, topics)).difference(committed)
+    lost = set(same) - {place.topic for place in committed}
+    status = group.status.snapshots
+    if missing and status is not None and status.partitions_hash == partitions_hash([*committed, *missing]):
+        lost = {place.topic for place in missing}
+    return [name for name in same if name in lost]
 
 
 def list_topics_without_start(
@@ -159,7 +163,7 @@ def list_topics_without_start(
     has_new_time = spec.start_position.from_ is StartFrom.TIME and group.generation != group.status.observed_generation
     if history.is_deleted or spec.is_share or has_new_time:
         return []
-    return vanished_topics(spec.topics, history, committed, topics)
+    return vanished_topics(group, history, committed, topics)
 
 
 def needs_loss_notice(spec: ConsumerGroupSpec, status: SnapshotsStatus | None, *, can_commit: bool) -> bool:

@@ -106,6 +106,8 @@ def with_newest(status: SnapshotsStatus, snapshot: Snapshot) -> SnapshotsStatus:
 
 def with_listed_snapshots(status: SnapshotsStatus, names: Sequence[str], newest: Snapshot | None) -> SnapshotsStatus:
     """Replace the snapshot names in a group's status by the ``names`` that Kafka has."""
+    if not names and not status.kept:
+        return status  # it may have the hash of partitions whose offsets couldn't be stored
     listed = status.model_copy(update={"kept": list(names), "partitions_hash": None, "offsets_hash": None})
     if newest is None:
         return listed

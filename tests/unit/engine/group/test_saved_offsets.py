@@ -143,6 +143,34 @@ async def test_no_start_position_replaces_offsets_of_which_there_is_no_copy(worl
     assert count_status_writes(world, key) == writes
 
 
+@pytest.mark.parametrize("obstacle", OBSTACLES)
+async def test_no_start_position_replaces_a_single_offset_of_which_there_is_no_copy(world, obstacle):
+    OBSTACLES[obstacle](world)
+    key = await put_stopped_group(world, snapshots=None)
+    await scan_later(world, key, days=7)
+    world.restart()
+    lose_offsets(world, B)
+
+    for _ in range(3):
+        await scan_later(world, key, hours=13)
+
+    assert world.offsets["g"] == {A: READ[A]}
+    assert "OffsetsLost" in world.reasons
+
+
+async def test_a_partition_that_never_had_an_offset_gets_its_start_where_no_copy_can_be_stored(world):
+    world.deny("All", "Topic", TOPIC)
+    world.kafka.join("g", "a")
+    commit(world, {A: 5})
+    await world.settle(key := put_group(world, snapshots=None))
+    world.kafka.leave("g")
+    world.restart()
+
+    await scan_later(world, key, minutes=5)
+
+    assert world.offsets["g"] == {A: 5, B: 100}
+
+
 async def test_a_person_continues_such_a_group_by_setting_a_time(world):
     await lose_without_copy(world, {"from": "Latest"})
 
