@@ -36,7 +36,10 @@ _RESET: Final = "auto.offset.reset"
 _JAVA_RESET: Final = (
     f"sluice.note=For a share consumer, remove both lines with \\\nisolation.level=read_committed\n{_RESET}=earliest\n"
 )
-"""Share consumers reject both settings. Without the second line, the third continues the note, and has no effect."""
+"""Share consumers reject both settings. Without the second line, the third continues the note, and has no effect.
+
+It precedes `_JAVA`, whose first setting is Java's default. Without both lines, the note then swallows only that.
+"""
 _JAVA_PRODUCER: Final[dict[str, str]] = {"acks": "all", "enable.idempotence": "true"}
 _LIBRDKAFKA: Final[dict[str, str]] = {
     "reconnect.backoff.ms": "50",
@@ -123,9 +126,11 @@ def _list_java_settings(access: ClientAccess) -> dict[str, str]:
 
 
 def _format_java(access: ClientAccess, connection: Mapping[str, str], *, producer: bool) -> str:
-    properties = {**connection, **_JAVA, **(_JAVA_PRODUCER if producer else {})}
-    text = "".join(f"{key}={_escape(value)}\n" for key, value in properties.items())
-    return text + _JAVA_RESET if access.reads_from_start and not producer else text
+    start, end = (
+        "".join(f"{key}={_escape(value)}\n" for key, value in part.items())
+        for part in (connection, _JAVA | _JAVA_PRODUCER if producer else _JAVA)
+    )
+    return start + (_JAVA_RESET if access.reads_from_start and not producer else "") + end
 
 
 def scram_jaas(user_name: str, password: str) -> str:

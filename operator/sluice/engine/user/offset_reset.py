@@ -1,5 +1,8 @@
 """Decides whether the consumers of a User start at the first record of partitions without a committed offset."""
 
+from collections.abc import Sequence
+from typing import NamedTuple
+
 from sluice.api.body import Body
 from sluice.api.group_share import GroupType
 from sluice.api.objects import Cluster, Key, User, key_of
@@ -12,13 +15,25 @@ from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.user.acl_coverage import grants_read
 
 
+class _Exemption(NamedTuple):
+    """A share group with its topics, or a topic that forbids repeats."""
+
+    cluster: Key
+    group: str | None
+    topics: tuple[str, ...]
+
+    def applies_to(self, acls: Sequence[Body]) -> bool:
+        """Whether a User with these ACLs can consume there. Many Users may read every group, but few topics."""
+        may_join = self.group is None or grants_read(acls, "Group", self.group)
+        return may_join and any(grants_read(acls, "Topic", name) for name in self.topics)
+
+
 class OffsetReset:
     """Tracks share groups, whose consumers reject ``auto.offset.reset``, and topics that forbid repeats."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._exceptions: dict[Key, tuple[Key, str, str]] = {}
-        """For each such object: its cluster, and the resource type and name by which ACLs refer to it."""
+        self._exceptions: dict[Key, _Exemption] = {}
         for kind in ("ConsumerGroup", "Topic", "DeletedTopic"):
             for body in filter(_is_exception, context.index.list(kind)):
                 self._exceptions[key_of(body)] = _locate(body)
@@ -28,9 +43,9 @@ class OffsetReset:
         previous = self._exceptions.pop(key, None)
         if after is not None and _is_exception(after):
             self._exceptions[key] = _locate(after)
-        for _cluster, resource, name in filter(None, {previous} ^ {self._exceptions.get(key)}):
+        for changed in filter(None, {previous} ^ {self._exceptions.get(key)}):
             for user in self._context.index.list("User"):
-                if grants_read(user["spec"].get("acls") or (), resource, name):
+                if changed.applies_to(user["spec"].get("acls") or ()):
                     self._context.enqueue(key_of(user))
 
     def reads_from_start(self, cluster: Cluster, user: User) -> bool:
@@ -38,9 +53,9 @@ class OffsetReset:
         acls = [acl.manifest() for acl in user.spec.acls] if self._exceptions else []
         siblings = {key_of(body) for body in find_sibling_clusters(self._context, cluster)}
         return not any(
-            grants_read(acls, resource, name)
-            for key, (of, resource, name) in self._exceptions.items()
-            if of in siblings or (of == cluster.key and allows_namespace(cluster, key.namespace))
+            one.applies_to(acls)
+            for key, one in self._exceptions.items()
+            if one.cluster in siblings or (one.cluster == cluster.key and allows_namespace(cluster, key.namespace))
         )
 
 
@@ -50,5 +65,7 @@ def _is_exception(body: Body) -> bool:
     return body["kind"] in ("Topic", "DeletedTopic") and read_policy(body).at_most_once
 
 
-def _locate(body: Body) -> tuple[Key, str, str]:
-    return cluster_key_of(body), "Group" if body["kind"] == "ConsumerGroup" else "Topic", name_in_kafka(body)
+def _locate(body: Body) -> _Exemption:
+    if body["kind"] == "ConsumerGroup":
+        return _Exemption(cluster_key_of(body), name_in_kafka(body), tuple(body["spec"].get("topics") or ()))
+    return _Exemption(cluster_key_of(body), None, (name_in_kafka(body),))

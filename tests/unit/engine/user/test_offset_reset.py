@@ -1,6 +1,7 @@
 """The consumers' files in a User's Secret start at the first record, unless that would break or harm them."""
 
 import json
+from itertools import pairwise
 
 import pytest
 
@@ -40,13 +41,24 @@ async def test_only_the_files_of_consumers_have_the_setting(world):
     assert json.loads(decode_secret(world.get(SECRET))["librdkafka.json"])["auto.offset.reset"] == "earliest"
 
 
+async def test_a_script_that_removes_both_settings_can_still_add_its_own(world):
+    await world.settle(user(world, "app"))
+    lines = decode_secret(world.get(SECRET))["client.properties"].splitlines()
+
+    kept = [line for line in lines if not line.startswith(("isolation.level=", "auto.offset.reset="))]
+
+    continuations = [after for line, after in pairwise([*kept, "group.id=own"]) if line.endswith("\\")]
+    assert continuations == ["reconnect.backoff.ms=50"]  # Java's default
+
+
 @pytest.mark.parametrize(
     ("other", "acls", "has_reset"),
     [
-        (SHARE_GROUP, allow("Group", "jobs"), False),
-        (SHARE_GROUP, allow("Group", "jo", "All", pattern="Prefixed"), False),
-        (SHARE_GROUP, allow("Group", "jobs", "Describe"), True),
-        (SHARE_GROUP, allow("Topic", "jobs"), True),
+        (SHARE_GROUP, allow("Group", "jobs") + allow("Topic", "orders"), False),
+        (SHARE_GROUP, allow("Group", "jo", "All", pattern="Prefixed") + allow("Topic", "*"), False),
+        (SHARE_GROUP, allow("Group", "jobs", "Describe") + allow("Topic", "orders"), True),
+        (SHARE_GROUP, allow("Topic", "jobs") + allow("Topic", "orders"), True),
+        (SHARE_GROUP, allow("Group", "*") + allow("Topic", "invoices"), True),
         (AT_MOST_ONCE, allow("Topic", "sms"), False),
         (AT_MOST_ONCE, allow("Topic", "*"), False),
         (AT_MOST_ONCE, allow("Topic", "sms", "Write"), True),
