@@ -158,8 +158,11 @@ class PlayedKafka:
     async def partitions_by_leader(self, partitions: Any, topics: Any) -> dict[int, list[TopicPartition]]:
         return {topics["orders"].partitions[0].leader: list(partitions)}
 
-    async def list_groups(self) -> dict[str, str]:
+    async def list_groups(self, *only: str) -> dict[str, str]:
         return {}
+
+    async def each_group_config(self, keys: Any) -> ResultsByKey[str, dict[str, ConfigValue]]:
+        return ResultsByKey({name: {} for name in keys})
 
     async def each_group_offsets(self, groups: Any) -> ResultsByKey[str, dict[TopicPartition, int]]:
         return ResultsByKey({group: {} for group in groups})

@@ -3,7 +3,7 @@
 import json
 
 from harness.simulation.simulation import Simulation
-from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from harness.simulation.subjects.own_cluster import OwnCluster
 
 ISOLATION = "share.isolation.level"
@@ -24,6 +24,20 @@ def test_share_groups_in_sluices_own_cluster_read_only_committed_records_unless_
             "plain": {ISOLATION: "read_committed"},
             "chosen": {ISOLATION: "read_uncommitted"},
         }
+
+
+def test_a_share_group_that_appears_during_the_observation_of_a_canary_reads_only_committed_records():
+    with Simulation((OwnCluster,), 8) as simulation:  # three nodes
+        simulation.kafka.create_topic("jobs")
+        change = {"template": {"labels": {"team": "a"}}, "upgrade": {"canary": {"soakSeconds": 3600}}}
+        simulation.edit(CLUSTER, change)
+        simulation.wait(60)
+
+        simulation.kafka.join("plain", ["jobs"], type="share")
+        simulation.wait(70)
+
+        assert simulation.get_status(CLUSTER)["upgrade"]["phase"] == "Progressing"
+        assert simulation.kafka.group_configs == {"plain": {ISOLATION: "read_committed"}}
 
 
 def test_group_show_reports_records_that_were_deleted_before_the_group_read_them():

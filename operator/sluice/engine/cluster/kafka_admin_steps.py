@@ -118,7 +118,7 @@ class RunningKafka:
             with objects.attempt():
                 view = await self._finalise_features(cluster, objects, observed, admin, view)
             await self._clean_up(cluster, objects, admin)
-            if observed.view.at_rest:
+            if observed.view.at_rest or observed.view.ready:  # a canary can be observed for hours
                 with objects.attempt():
                     await isolate_share_groups(admin)
             with objects.attempt():

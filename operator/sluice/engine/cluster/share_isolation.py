@@ -13,7 +13,7 @@ logger = logging.getLogger(__name__)
 async def isolate_share_groups(admin: KafkaAdmin) -> None:
     """Set ``read_committed`` for the share groups for which nobody has chosen an isolation level."""
     try:
-        shared = {name: [ISOLATION] for name, type_ in (await admin.list_groups()).items() if type_ == SHARE}
+        shared = {name: [ISOLATION] for name in await admin.list_groups(SHARE)}
         for name, config in (await admin.each_group_config(shared)).all().items():
             if ISOLATION in config and not config[ISOLATION].overridden:
                 await admin.alter_group_config(name, {ISOLATION: "read_committed"})

@@ -91,12 +91,14 @@ class GroupAdmin(TopicAdmin):
 
         return await self._at_coordinators(groups, describe)
 
-    async def list_groups(self) -> dict[str, str]:
-        """Types of the groups that we may see, by their ids."""
+    async def list_groups(self, *only: str) -> dict[str, str]:
+        """Types of the groups that we may see, by their ids. Asking for ``only`` some types needs Kafka 3.8."""
+        fields: dict[str, Any] = {"states_filter": [], "types_filter": list(only), "min_version": 5} if only else {}
         types: dict[str, str] = {}
         brokers = await self.broker_ids()
         for _ in range(COORDINATOR_ATTEMPTS):
-            for response in await asyncio.gather(*(self.read(ListGroupsRequest(), "groups", node=n) for n in brokers)):
+            reads = (self.read(ListGroupsRequest(**fields), "groups", node=node) for node in brokers)
+            for response in await asyncio.gather(*reads):
                 check_error_code(response.error_code, "groups")
                 for group in response.groups:
                     # Older brokers tell the protocol's type alone: "consumer" for classic groups, too.

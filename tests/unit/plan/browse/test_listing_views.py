@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.browse.group_views import GroupAnswers, summarise_group
+from sluice.plan.browse.group_views import GroupAnswers, detail_group, summarise_group
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.browse.topic_views import list_access, list_partition_rows, summarise_topic
 from sluice.plan.group.lag import BatchTime, PartitionEnds
@@ -137,3 +137,13 @@ def test_a_node_has_the_state_of_its_drain():
     status = {"nodes": [node | {"drain": {"state": "Moving", "replicas": 7}}]}
     [shown] = summarise_cluster(manifest("MessagingCluster", {}, status), NOW).as_json()["nodes"]
     assert (shown["drain"], shown["requests"]) == ("Moving", ["being drained (7 replicas left)"])
+
+
+@pytest.mark.parametrize(("lag", "deleted"), [(97, 7), (90, None), (0, None), (None, None)])
+def test_a_share_group_has_lost_only_the_deleted_records_that_it_had_not_finished(lag, deleted):
+    members = {"g": Membership("Empty", "share", ())}
+    known = facts({FIRST: 3, SECOND: 50}, share_lags={"g": {FIRST: lag, SECOND: 0}}, memberships=members)
+
+    details = detail_group("g", None, known, NOW)
+
+    assert details.lag_report.deleted == deleted
