@@ -415,15 +415,8 @@ async def _read_other_topics(scan: UnstartedGroups, newest: Mapping[Key, Snapsho
     await scan.known.read_topics(scan.admin, names)
 
 
-def _find_vanished(scan: UnstartedGroups, group: ConsumerGroup) -> list[str]:
-    committed = scan.committed[group_id(group)]
-    return vanished_topics(group, scan.history[group.key], committed, scan.known.topics)
-
-
 def _has_lost_offsets(scan: UnstartedGroups, group: ConsumerGroup, loss: OffsetLoss | None) -> bool:
-    if not loss:
-        return False
-    return bool(loss.positions or loss.recreated or _list_unsaved(scan, group, loss))
+    return loss is not None and bool(loss.positions or loss.recreated or _list_unsaved(scan, group, loss))
 
 
 def _list_unsaved(scan: UnstartedGroups, group: ConsumerGroup, loss: OffsetLoss) -> list[str]:
@@ -432,7 +425,8 @@ def _list_unsaved(scan: UnstartedGroups, group: ConsumerGroup, loss: OffsetLoss)
     status = recorded_snapshots(group, scan.cluster_id)
     if not lost_offsets.needs_loss_notice(group.spec, status, can_commit=_can_commit(scan, group)):
         return []
-    return [name for name in _find_vanished(scan, group) if name not in saved]
+    vanished = vanished_topics(group, scan.history[group.key], scan.committed[group_id(group)], scan.known.topics)
+    return [name for name in vanished if name not in saved]
 
 
 def _can_commit(scan: UnstartedGroups, group: ConsumerGroup) -> bool:

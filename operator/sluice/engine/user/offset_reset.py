@@ -33,39 +33,33 @@ class OffsetReset:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._exceptions: dict[Key, _Exemption] = {}
-        for kind in ("ConsumerGroup", "Topic", "DeletedTopic"):
-            for body in filter(_is_exception, context.index.list(kind)):
-                self._exceptions[key_of(body)] = _locate(body)
+        bodies = (body for kind in ("ConsumerGroup", "Topic", "DeletedTopic") for body in context.index.list(kind))
+        self._exemptions = {key_of(body): one for body in bodies if (one := _read_exemption(body))}
         context.index.subscribe(self._note_change)
 
     def _note_change(self, key: Key, _: IndexChange, _before: Body | None, after: Body | None) -> None:
-        previous = self._exceptions.pop(key, None)
-        if after is not None and _is_exception(after):
-            self._exceptions[key] = _locate(after)
-        for changed in filter(None, {previous} ^ {self._exceptions.get(key)}):
+        previous = self._exemptions.pop(key, None)
+        if after is not None and (exemption := _read_exemption(after)):
+            self._exemptions[key] = exemption
+        for changed in filter(None, {previous} ^ {self._exemptions.get(key)}):
             for user in self._context.index.list("User"):
                 if changed.applies_to(user["spec"].get("acls") or ()):
                     self._context.enqueue(key_of(user))
 
     def reads_from_start(self, cluster: Cluster, user: User) -> bool:
         """Whether the User's Secret sets ``auto.offset.reset=earliest``."""
-        acls = [acl.manifest() for acl in user.spec.acls] if self._exceptions else []
+        acls = [acl.manifest() for acl in user.spec.acls] if self._exemptions else []
         siblings = {key_of(body) for body in find_sibling_clusters(self._context, cluster)}
         return not any(
             one.applies_to(acls)
-            for key, one in self._exceptions.items()
+            for key, one in self._exemptions.items()
             if one.cluster in siblings or (one.cluster == cluster.key and allows_namespace(cluster, key.namespace))
         )
 
 
-def _is_exception(body: Body) -> bool:
-    if body["kind"] == "ConsumerGroup":
-        return bool(body["spec"].get("type") == GroupType.SHARE)
-    return body["kind"] in ("Topic", "DeletedTopic") and read_policy(body).at_most_once
-
-
-def _locate(body: Body) -> _Exemption:
-    if body["kind"] == "ConsumerGroup":
+def _read_exemption(body: Body) -> _Exemption | None:
+    if body["kind"] == "ConsumerGroup" and body["spec"].get("type") == GroupType.SHARE:
         return _Exemption(cluster_key_of(body), name_in_kafka(body), tuple(body["spec"].get("topics") or ()))
-    return _Exemption(cluster_key_of(body), None, (name_in_kafka(body),))
+    if body["kind"] in ("Topic", "DeletedTopic") and read_policy(body).at_most_once:
+        return _Exemption(cluster_key_of(body), None, (name_in_kafka(body),))
+    return None

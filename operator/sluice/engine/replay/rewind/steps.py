@@ -112,6 +112,11 @@ class _ObservedRewind:
     advance_plan: RewindPlan | None = None
     warnings: tuple[ReplayWarning, ...] = ()
 
+    def to_move(self, context: Context, entry: RewindEntry, plan: RewindPlan) -> RewindMove:
+        return RewindMove(
+            context=context, admin=self.admin, ledger=self.ledger, entry=entry, plan=plan, observed=self.observed
+        )
+
 
 _Planner = Callable[[Rewind, str, RewindInput, datetime], RewindPlanResult]
 
@@ -415,14 +420,7 @@ class RewindSteps:
             return report_rewind_planned(job, plan, self._context.clock())
         entry = self._build_entry(job, RewindState.PLANNED, plan)
         await state.ledger.write(entry)
-        return RewindMove(
-            context=self._context,
-            admin=state.admin,
-            ledger=state.ledger,
-            entry=entry,
-            plan=plan,
-            observed=state.observed,
-        )
+        return state.to_move(self._context, entry, plan)
 
     async def _settle_final_plan(
         self, job: ReplayJob, state: _ObservedRewind, active_clients: ActiveClients | None
@@ -447,14 +445,7 @@ class RewindSteps:
 
         is_reported = job.status.phase in _PLANNED
         if state.entry is not None and stored_plan is not None and is_reported:
-            return RewindMove(
-                context=self._context,
-                admin=state.admin,
-                ledger=state.ledger,
-                entry=state.entry,
-                plan=plan,
-                observed=state.observed,
-            )
+            return state.to_move(self._context, state.entry, plan)
         await state.ledger.write(self._build_entry(job, RewindState.PLANNED, plan))
         return report_rewind_planned(job, plan, self._context.clock())
 
