@@ -66,7 +66,10 @@ def test_a_longer_retention_in_kafka_stays(simulation):
     assert read_days(simulation) == 90
 
 
-@pytest.mark.parametrize("settings", [{"letters": {"retention.ms": "7d"}}, {"home": "kafka"}])
+@pytest.mark.parametrize(
+    "settings",
+    [{"letters": {"retention.ms": "7d"}}, {"letters": {"retention.ms": "7d"}, "format_": None}, {"home": "kafka"}],
+)
 def test_a_retention_that_isnt_the_groups_to_change_is_reported_before_any_loss(simulation, settings):
     apply_all(simulation, **settings)
 
@@ -75,3 +78,11 @@ def test_a_retention_that_isnt_the_groups_to_change_is_reported_before_any_loss(
     assert read_days(simulation) == 7
     assert condition["reason"] == "DeadLettersExpireEarly"
     assert f"Set its retention.ms to {44 * DAY_MS}" in condition["message"]
+
+
+def test_a_retention_below_a_week_is_reported_for_dead_letters_with_new_timestamps(simulation):
+    apply_all(simulation, letters={"retention.ms": "1d"}, format_="Spring")
+
+    condition = simulation.get_condition(GROUP, "DeadLettersKept")
+
+    assert f"Set its retention.ms to {7 * DAY_MS}" in condition["message"]

@@ -25,12 +25,7 @@ class DeadLetterRetentionStep(GroupStep):
 
     async def run(self, scan: GroupScan) -> Reports:
         """Compare each dead-letter topic with the group's topics. Groups may share it, so they take turns."""
-        checked = [
-            (group, group.spec.dead_letters.topic)
-            for group in scan.resources
-            if group.spec.dead_letters is not None
-            and (group.spec.dead_letter_format in retention.KEEPING_TIMESTAMPS or self._may_lengthen(scan, group))
-        ]
+        checked = [(group, group.spec.dead_letters.topic) for group in scan.resources if group.spec.dead_letters]
         names = sorted({name for group, letters in checked for name in (letters, *group.spec.topics)})
         if not names:
             return {}
