@@ -46,7 +46,7 @@ async def test_a_rewind_needs_the_confirmation_only_to_move_back(world):
     await world.job.reconcile_until("Refused")
     assert "spec.allowRepeatsIn: [orders]" in world.job.message()
     await group.complete(uid="2", allowRepeatsIn=["orders"])
-    await group.complete(uid="3", to={"offset": 50}, onlyForward=True)
+    await group.complete(uid="3", to={"offset": 50}, only_forward=True)
     assert group.list_offsets() == [50, 50, 50]
 
 

@@ -27,9 +27,11 @@ class RewoundGroup:
         self.leave()
         self._kafka.after_write = self._note_write
 
-    def apply(self, to=None, uid="1", wait=0, **spec):
+    def apply(self, to=None, uid="1", wait=0, only_forward=False, **spec):
         """Create the Rewind."""
         rewind = {"group": GROUP, "to": to or {"offset": 40}, "waitForInactiveSeconds": wait}
+        if only_forward:
+            rewind["onlyForward"] = True
         self._job.apply(uid=uid, mode="Rewind", rewind=rewind, **spec)
 
     def commit(self, *offsets):
