@@ -110,9 +110,10 @@ async def test_avro_values_are_read_by_what_the_sources_topic_said_when_the_repl
 
 
 async def test_fields_of_what_the_target_holds_are_read_by_what_both_topics_said(world: World) -> None:
-    there = Schema(format="Avro", definition='{"type": "long"}')
+    there = replace(READ_BY, definition='{"type": "long"}')
+    assert there.hash != READ_BY.hash
     put_topic(world, topicName="source", schema=AVRO)
-    put_topic(world, schema={"format": "Avro", "definition": '{"type": "long"}'})
+    put_topic(world, schema={**AVRO, "definition": there.definition})
     asked: dict[str, Any] = {"skipPresent": {"by": "Field", "field": "value.id"}}
     world.job.apply(**asked)
     await world.job.reconcile()
