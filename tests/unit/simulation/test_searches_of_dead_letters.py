@@ -55,6 +55,7 @@ def test_a_search_with_a_start_also_leads_only_to_waiting_dead_letters(reader):
 
 
 def test_the_user_chooses_among_several_groups_and_names_an_unknown_format(simulation, team, reader):
+    team.apply_group(team.other_topic)  # so that the origin tells whose the dead letters are
     spec = {"clusterRef": CLUSTER_REF, "topics": ["parcels"], "deadLetters": {"topic": team.letters}}
     simulation.apply("ConsumerGroup", "shop", "returns", spec)
     assert "fill in NAME and GROUP (parcels or returns) and FORMAT:" in reader.run(SEARCH)
