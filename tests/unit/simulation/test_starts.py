@@ -51,14 +51,14 @@ def test_a_rewound_group_is_kept_in_range_until_it_has_members():
         attempt = simulation.rewinds.run({"group": "readers", "to": {"at": "Earliest"}})
         kafka.delete_records(*place, 2)
         simulation.wait(20)
-        assert simulation.records.get_offsets("readers") == dict.fromkeys(PLACES, 0) | {place: 2}
+        assert simulation.records.get_offsets("readers") == {place: 2, (EVENTS, 1): 0, (EVENTS, 2): 0}
         [warning] = [one for one in simulation.find_notices(attempt.key) if one.reason == "PositionOutOfRange"]
         assert warning.text.startswith("up to 2 records were deleted before the group consumed them")
 
         kafka.join("readers", [EVENTS])
         kafka.delete_records(*place, 3)
         simulation.wait(20)
-        assert simulation.records.get_offsets("readers") == dict.fromkeys(PLACES, 0) | {place: 2}
+        assert simulation.records.get_offsets("readers") == {place: 2, (EVENTS, 1): 0, (EVENTS, 2): 0}
         assert simulation.is_ready(attempt.key)
 
 
