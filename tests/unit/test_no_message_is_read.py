@@ -65,7 +65,6 @@ VALUES: Final = {
     "kafka/settings.py:report_refusal",
     "plan/browse/avro_notation.py:encode_avro",
     "plan/group/lost_offsets.py:with_finding",
-    "plan/group/snapshot_schedule.py:surplus_snapshots",
     "plan/admission/manifest_check.py:_rate",
     "plan/problem.py:add_effect",
     "plan/replay/planning/duplicate_warnings.py:_shorten",

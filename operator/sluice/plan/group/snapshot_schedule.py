@@ -120,8 +120,8 @@ def surplus_snapshots(status: SnapshotsStatus, schedule: SnapshotSchedule | None
     manual = [name for name in status.kept if snapshot_cause(name) is SnapshotCause.MANUAL]
     scheduled = [name for name in status.kept if snapshot_cause(name) is SnapshotCause.SCHEDULE]
     automatic = [name for name in status.kept[:-1] if snapshot_cause(name) is SnapshotCause.AUTOMATIC]
-    # Stopping the consumers for a Rewind causes a snapshot, which must not replace the one that was recommended.
-    surplus = manual[:-MANUAL_KEPT] + [name for name in automatic if name not in (status.last_loss or "")]
+    # Stopping the consumers for a Rewind causes a snapshot, which must not replace the one from before a loss.
+    surplus = manual[:-MANUAL_KEPT] + (automatic[:-MANUAL_KEPT] if status.last_loss else automatic)
     if schedule is not None:
         surplus += scheduled[: -schedule.keep]
     return surplus

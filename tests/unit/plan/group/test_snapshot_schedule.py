@@ -58,3 +58,13 @@ def test_the_oldest_manual_and_scheduled_snapshots_are_surplus_each_by_their_own
     status = SnapshotsStatus(cluster_id="here", kept=[*scheduled, *manual])
     assert surplus_snapshots(status, SnapshotSchedule(keep=2)) == [manual[0], *scheduled[:2]]
     assert surplus_snapshots(status, None) == [manual[0]]
+
+
+@pytest.mark.parametrize(("last_loss", "removed"), [(None, MANUAL_KEPT + 1), ("offsets have expired", 1)])
+def test_older_automatic_snapshots_remain_only_for_a_group_that_has_lost_offsets(last_loss, removed):
+    automatic = list_names(SnapshotCause.AUTOMATIC, MANUAL_KEPT + 2)
+    status = SnapshotsStatus(cluster_id="here", kept=automatic, last_loss=last_loss)
+
+    surplus = surplus_snapshots(status, None)
+
+    assert surplus == automatic[:removed]
