@@ -139,12 +139,12 @@ async def test_a_key_that_was_set_is_remembered_though_something_else_failed(wor
 
 
 async def test_keys_that_are_known_are_not_written_again(world: World) -> None:
-    key = topic(world, "orders", config={"retention.ms": "5"})
+    key = topic(world, "orders", config={"delete.retention.ms": "5"})
     await world.settle(key)
-    topic(world, "orders", config={"retention.ms": "6"})
+    topic(world, "orders", config={"delete.retention.ms": "6"})
     before = len(world.writes)
     await world.settle(key)
-    assert world.kafka.topics["orders"].config == {"retention.ms": "6"}
+    assert world.kafka.topics["orders"].config == {"delete.retention.ms": "6"}
     assert len(world.writes) == before + 1  # the observed generation
 
 
