@@ -180,12 +180,12 @@ def test_a_person_without_a_user_reads_with_the_secret_that_was_named_and_with_n
     [(True, False, 60, True), (True, False, 200, False), (False, False, 60, False), (False, True, 200, True)],
 )
 def test_a_user_that_may_only_write_gets_no_guessed_retention(tmp_path, has_object, has_record, age_hours, is_written):
-    with story("looking", 1) as simulation:
+    with story("keys", 1) as simulation:
         acls = [{"resource": "Topic", "name": "daily", "operations": ["Write"]}]
         user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
         simulation.apply("User", "shop", "writer", user)
         if has_object:
-            apply_topic(simulation, "daily", {"partitions": 1, "config": {}})
+            apply_topic(simulation, "daily", {"partitions": 1, "replicas": 1, "config": {}})
         else:
             simulation.kafka.create_topic("daily", 1, {"retention.ms": "86400000"})
         simulation.wait(8)

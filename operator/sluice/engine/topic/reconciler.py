@@ -30,7 +30,7 @@ from sluice.engine.topic.ownership import check_tenant, claim_names
 from sluice.engine.topic.retention_checks import RetentionWatcher, check_maximum_retentions
 from sluice.engine.topic.retention_classes import TopicClasses
 from sluice.engine.topic.schemas import SchemaCheck
-from sluice.engine.topic.status import record_expiry, refuse_invalid_specs, write_topic_status
+from sluice.engine.topic.status import record_expiry, refuse_invalid_specs, report_expiry, write_topic_status
 from sluice.engine.topic.step_values import TopicScan
 from sluice.engine.topic.trimming_rules import TrimmingRules
 from sluice.kafka.errors import KafkaRefusedError
@@ -57,6 +57,7 @@ def topic_steps(context: Context, watcher: RetentionWatcher) -> list[AnyStep[Top
         count_shortenings,  # before the changes, while the records are still there
         for_each(record_expiry),  # likewise, while Kafka still has the shorter retention
         apply_topic_plans,
+        for_each(report_expiry),
         watcher.check_records,  # after the changes: only a retention that Kafka has taken lets Sluice delete records
         check_maximum_retentions,
         report_left_out,

@@ -5,12 +5,12 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from sluice.api.base import Condition
+from sluice.api.base import Condition, ConditionType
 from sluice.api.body import status_of
-from sluice.api.objects import Topic
+from sluice.api.objects import Topic, find_condition
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
-from sluice.api.topic import DeletionPolicy, DeletionRequest, TopicOrigin, TopicStatus
+from sluice.api.topic import RETENTION_MS, DeletionPolicy, DeletionRequest, TopicOrigin, TopicStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.deletion_grace import keeps_policy_in_grace
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -53,14 +53,27 @@ async def refuse_invalid_specs(scan: TopicScan) -> Reports:
     }
 
 
-async def record_expiry(scan: TopicScan, topic: Topic) -> StepReport | None:
-    """Step: before a retention is raised, record how far it has reached, so that replays can tell what is missing."""
-    expired = find_expiry_before_raise(scan.observed[topic.key], scan.plans[topic.key], scan.context.clock())
-    if expired is None or expired < (topic.status.expired_before or expired):
-        return None
-    if expired != topic.status.expired_before:
+async def record_expiry(scan: TopicScan, topic: Topic) -> None:
+    """Step: before a retention is raised, record how far it has reached, so that replays can tell what is missing.
+
+    A change that Kafka keeps refusing would cause a write every minute, so retries leave this to `report_expiry`.
+    """
+    ready = find_condition(topic, ConditionType.READY)
+    is_retry = ready is not None and ready.status == "False" and ready.observed_generation == topic.generation
+    if not is_retry and (expired := _find_new_expiry(scan, topic)):
         await conditions.write_fields(scan.context, topic, {"expiredBefore": conditions.format_time(expired)})
-    return StepReport({"expired_before": expired})
+
+
+async def report_expiry(scan: TopicScan, topic: Topic) -> StepReport | None:
+    """Step: after a retention was raised, put how far it had reached into the status."""
+    expired = None if RETENTION_MS in scan.applied[topic.key].refused else _find_new_expiry(scan, topic)
+    return StepReport({"expired_before": expired}) if expired else None
+
+
+def _find_new_expiry(scan: TopicScan, topic: Topic) -> datetime | None:
+    expired = find_expiry_before_raise(scan.observed[topic.key], scan.plans[topic.key], scan.context.clock())
+    recorded = topic.status.expired_before
+    return expired if expired and (recorded is None or recorded < expired) else None
 
 
 async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
