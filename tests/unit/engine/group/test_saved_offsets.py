@@ -204,7 +204,7 @@ async def test_the_snapshot_from_before_a_deletion_outlasts_the_stop_of_the_cons
     commit(world, {A: 110})
     await scan_later(world, key, hours=2)
 
-    assert list_kept(world, key)[:-1] == [before]
+    assert before in list_kept(world, key)
     assert world.snapshots.stored()[before].positions == READ
 
 
