@@ -1,11 +1,13 @@
 """Finds the replays and ConsumerGroups of one Kafka cluster, across all MessagingClusters that refer to it."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime
 from typing import Any
 
 from sluice.api.body import status_of
 from sluice.api.objects import Cluster, ConsumerGroup, Key, ReplayJob, cluster_key, key_of
+from sluice.api.replay_phase import ReplayPhase
+from sluice.api.replay_spec import Mode
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_sibling_clusters
@@ -23,13 +25,25 @@ def count_replay_writes(context: Context, cluster: Cluster, writes: ReplayWrites
             if progress := status_of(body).get("progress"):
                 counts[key_of(body)] = _count_written(body["spec"], progress)
 
-    def describe(key: Key) -> WritingReplay | None:
-        job: ReplayJob | None = get_readable(context, key)
-        if job is None or cluster_key(destination_cluster(job.spec), job.namespace) not in clusters:
-            return None
-        return WritingReplay(key, written_topics(job.spec), job.spec.parallelism)
+    writes.add_counts(counts, lambda key: _describe_writer(context, clusters, key), now)
 
-    writes.add_counts(counts, describe, now)
+
+def list_replay_targets(context: Context, cluster: Cluster) -> set[str]:
+    """The topics of a cluster's Kafka to which running replays write."""
+    clusters = _list_clusters(context, cluster)
+    jobs = [body for key in clusters for body in context.index.of_cluster(key, "ReplayJob")]
+    running = [body for body in jobs if status_of(body).get("phase") == ReplayPhase.RUNNING]
+    writers = [_describe_writer(context, clusters, key_of(body)) for body in running]
+    return {topic for writer in writers if writer is not None for topic in writer.topics}
+
+
+def _describe_writer(context: Context, clusters: Collection[Key], key: Key) -> WritingReplay | None:
+    job: ReplayJob | None = get_readable(context, key)
+    if job is None or job.spec.mode is Mode.REWIND:
+        return None
+    if cluster_key(destination_cluster(job.spec), job.namespace) not in clusters:
+        return None
+    return WritingReplay(key, written_topics(job.spec), job.spec.parallelism)
 
 
 def list_groups_with_backpressure(context: Context, cluster: Cluster) -> list[ConsumerGroup]:

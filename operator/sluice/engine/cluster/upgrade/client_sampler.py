@@ -10,11 +10,13 @@ from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
-from sluice.api.objects import Key
+from sluice.api.objects import Cluster, Key
 from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.upgrade.measurements import ReadNode
+from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.replays_and_groups import list_replay_targets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.manifests import names
@@ -24,6 +26,7 @@ from sluice.plan.cluster.upgrade import client_samples
 from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.standby.started import is_being_filled
 
 _OUTDATED_SECONDS: Final = 300
 """If no sample was needed for so long, as while the restart gate was closed, the sampling begins again."""
@@ -77,7 +80,17 @@ class ClientSampler:
         series = self._series.get(key)
         if series is None or series.period != period:
             series = self._series[key] = _SampleSeries(period, None if client_seconds else ())
+        if series.offsets:
+            series.offsets = self._drop_workers_topics(key, series.offsets)
         return await self._add_sample(series, nodes, snapshot, client_seconds)
+
+    def _drop_workers_topics(self, key: Key, offsets: Collection[WatchedOffset]) -> list[WatchedOffset]:
+        """Leave out the topics that a replay or a restore is filling, because they fall silent when it finishes."""
+        cluster: Cluster | None = get_readable(self._context, key)
+        if cluster is None or is_being_filled(cluster):
+            return []
+        targets = list_replay_targets(self._context, cluster)
+        return [offset for offset in offsets if offset.place.topic not in targets]
 
     async def sample_soak(
         self,

@@ -8,9 +8,13 @@ Evidence                                                               Verdict
 =====================================================================  =============================================
 A refusal and any silence, or an error that only a change explains     FAILED: roll back
 Failed logins alone, or silence on an upgraded broker alone            UNSETTLED: pause, roll back after the deadline
+A topic or group has stopped on the first upgraded broker              UNSETTLED
 Any other refusal alone                                                UNKNOWN: pause until it ends or is accepted
-The silence of a whole topic or group alone, or nothing                PASSED
+Any other silence alone, or nothing                                    PASSED
 =====================================================================  =============================================
+
+Silence is the only sign of a refusal that health checks hide, or of a broker that stops accepting connections. So the
+canary has to answer for it, although a job may have ended. Later brokers don't: some job ends in every long upgrade.
 
 A pause continues while the upgraded brokers' offsets remain silent. A refused producer soon fills its buffer or exits,
 and its whole topic then falls silent without a refusal. That is a worse outage, and not the end of a batch job.
@@ -41,22 +45,26 @@ def assess_clients(
     unchanged: Collection[int],
     *,
     is_paused: bool = False,
+    is_hasty: bool = False,
 ) -> AnalysisVerdict:
     """The verdict on the ``upgraded`` brokers in the samples. A passed verdict says how well clients tested them.
 
-    ``is_paused`` is whether clients have already been found to fail in this soak.
+    ``is_paused`` is whether clients have already been found to fail in this soak. ``is_hasty`` gives groups no time
+    to rebalance, so the verdict is only a reason to keep observing.
     """
     earlier = recall_failure_rates(baseline)
     comparable = [broker for broker in sorted(upgraded) if broker in earlier]
     refusals = find_refusals(samples, comparable, unchanged, earlier)
-    silences = find_silences(samples, recall_steady_offsets(baseline), upgraded)
+    silences = find_silences(samples, recall_steady_offsets(baseline), upgraded, is_hasty=is_hasty)
     local = [silence for silence in silences if silence.local]
-    remaining = [
+    in_use = _find_served(samples, baseline, upgraded)
+    stopped = [
         silence
         for silence in silences
-        if is_paused and any(_is_served_by(samples[-1], offset, upgraded) for offset in silence.offsets)
+        if any(_is_served_by(samples[-1], offset, upgraded) for offset in silence.offsets)
+        and (is_paused or (len(upgraded) == 1 and (silence.noun, silence.name) not in in_use))
     ]
-    if not (refusals or local or remaining):
+    if not (refusals or local or stopped):
         unread = [one for one in upgraded if one not in earlier or measure_failure_rates(samples, one) is None]
         return AnalysisVerdict(AnalysisResult.PASSED, _describe_pass(samples, baseline, upgraded, silences, unread))
 
@@ -64,16 +72,16 @@ def assess_clients(
     if not refusals and local:
         why = [f"{one}, although the partitions on unchanged brokers continue" for one in describe_silences(local)]
     elif not refusals:
-        why = [f"{one}, after clients failed on {_name_brokers(upgraded)}" for one in describe_silences(remaining)]
+        why = [f"{one} since the change of {_name_brokers(upgraded)}" for one in describe_silences(stopped)]
     elif silences:
         why += describe_silences(silences)
-    elif served := _find_served(samples, baseline, upgraded):
-        why.append(f"the clients of {_name_brokers(upgraded)} use {_name_subjects(served)}, among others")
-    return AnalysisVerdict(_weigh(refusals, silences), why)
+    elif in_use:
+        why.append(f"the clients of {_name_brokers(upgraded)} use {_name_subjects(in_use)}, among others")
+    return AnalysisVerdict(_weigh(refusals, silences), why, has_silence=bool(silences))
 
 
 def _weigh(refusals: Sequence[ClientRefusal], silences: Sequence[ClientSilence]) -> AnalysisResult:
-    """The result if there is a refusal or a local silence, as in the table at the top."""
+    """The result if there is a refusal or a silence that counts, as in the table at the top."""
     if (refusals and silences) or any(refusal.failure.is_caused_by_broker for refusal in refusals):
         return AnalysisResult.FAILED
     if not refusals or any(refusal.failure.kind is FailureKind.LOGIN for refusal in refusals):

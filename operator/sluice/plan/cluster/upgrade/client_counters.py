@@ -67,9 +67,12 @@ _HEALTHY_ERRORS: Final = frozenset(
         "ILLEGAL_GENERATION",
         "FENCED_MEMBER_EPOCH",
         "STALE_MEMBER_EPOCH",
+        # A consumer asks for its offsets while a transaction that commits them is open, and then asks again.
+        "UNSTABLE_OFFSET_COMMIT",
     }
 )
-"""The error codes that healthy restarts and elections produce."""
+"""The error codes that healthy restarts, elections and transactions produce. `NOT_ENOUGH_REPLICAS` isn't listed:
+a transaction coordinator that moves causes it too, but only briefly."""
 
 _ERRORS_OF_A_CHANGE: Final = frozenset(
     {

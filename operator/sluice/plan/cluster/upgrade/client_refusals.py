@@ -46,12 +46,13 @@ class ClientRefusal(NamedTuple):
     def describe(self) -> str:
         """The refusal in words, with its listener and its error."""
         failure = self.failure
-        requests = format_count(self.occurrences, f"{failure.place} request")
+        # Kafka counts an error for each partition in a response, so the number of requests is unknown.
+        errors = format_count(self.occurrences, f"{failure.error} error")
         what = {
             FailureKind.LOGIN: f"counted {format_count(self.occurrences, 'failed login')} or TLS handshakes",
             FailureKind.CLOSED: f"counted {format_count(self.occurrences, 'closed connection')}",
             FailureKind.REJECTED: f"rejected about {format_count(self.occurrences, 'new connection')}",
-            FailureKind.ERROR: f"returned {failure.error} for {requests}",
+            FailureKind.ERROR: f"returned {errors} for {failure.place} requests",
         }[failure.kind]
         where = f" on listener {join_alternatives(self.listeners)}" if self.listeners else ""
         return f"broker {self.broker} {what}{where} in {self.seconds:.0f} s"

@@ -27,7 +27,7 @@ class ClientSilence(NamedTuple):
 
 
 def find_silences(
-    samples: Sequence[ClientSample], steady: Iterable[WatchedOffset], upgraded: Collection[int]
+    samples: Sequence[ClientSample], steady: Iterable[WatchedOffset], upgraded: Collection[int], *, is_hasty: bool
 ) -> list[ClientSilence]:
     """The topics and groups with ``steady`` offsets that haven't grown in the samples.
 
@@ -39,7 +39,7 @@ def find_silences(
             by_subject.setdefault(offset.subject, []).append(offset)
     silences = []
     for (noun, name), offsets in by_subject.items():
-        if silent := [offset for offset in offsets if _is_silent(samples, offset)]:
+        if silent := [offset for offset in offsets if _is_silent(samples, offset, 0 if is_hasty else _GROUP_SECONDS)]:
             silences.append(ClientSilence(noun, name, silent, _is_local(samples, offsets, silent, upgraded)))
     return silences
 
@@ -61,7 +61,7 @@ def describe_silences(silences: Sequence[ClientSilence]) -> list[str]:
     return messages
 
 
-def _is_silent(samples: Sequence[ClientSample], offset: WatchedOffset) -> bool:
+def _is_silent(samples: Sequence[ClientSample], offset: WatchedOffset, group_seconds: int) -> bool:
     # The first sample can fall into an election, and then doesn't contain the offset.
     known = [sample for sample in samples if offset in sample.offsets]
     seconds = count_sampled_seconds(known)
@@ -70,9 +70,9 @@ def _is_silent(samples: Sequence[ClientSample], offset: WatchedOffset) -> bool:
     if not offset.group:
         return True
     # A group has to commit only while records wait. The last offset can be a transaction's marker, which none reads.
-    then = select_latest(known, _GROUP_SECONDS)[0]
+    then = select_latest(known, group_seconds)[0]
     waiting = then.offsets.get(WatchedOffset(offset.place), 0) - then.offsets[offset]
-    return seconds >= _GROUP_SECONDS and waiting > 1
+    return seconds >= group_seconds and waiting > 1
 
 
 def _is_local(

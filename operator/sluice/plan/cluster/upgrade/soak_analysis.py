@@ -1,6 +1,7 @@
 """The analyses of a soak, applied to an observed upgrade: which brokers and which measurements each of them gets."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial
 from typing import NamedTuple
@@ -150,14 +151,15 @@ def check_clients(
     verdict = assess(undisturbed if is_undisturbed else samples, is_paused=record.clients_failing_since is not None)
     if verdict.result is not AnalysisResult.PASSED and is_undisturbed:
         why = [*verdict.why, *describe_recent_settings(state.settings, now)]
-        return ClientCheck(AnalysisVerdict(verdict.result, why))
+        return ClientCheck(replace(verdict, why=why))
     if samples[-1].error:
         return _keep_observing(
             f"the clients' offsets can't be read: {samples[-1].error} (to upgrade without them, set "
             "upgrade.analysis.clients.enabled: false)"
         )
-    # Failures that have only just begun may turn out to last.
-    suspected = assess(fewest) if verdict.result is AnalysisResult.PASSED else verdict
+    # Failures that have only just begun may turn out to last. A short soak can never confirm that of a group.
+    is_hasty = seconds >= ENOUGH_SAMPLED_SECONDS
+    suspected = assess(fewest, is_hasty=is_hasty) if verdict.result is AnalysisResult.PASSED else verdict
     if suspected.result is AnalysisResult.PASSED:
         return ClientCheck(verdict)
     return _keep_observing(f"{'; '.join(suspected.why)}. Sluice is observing whether that lasts")

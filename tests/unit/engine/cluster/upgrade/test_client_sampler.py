@@ -52,6 +52,39 @@ async def test_a_sample_has_the_offsets_of_clients_with_their_brokers_and_the_no
     assert sample.nodes.keys() == {0, 1}
 
 
+def put_copy(world, phase):
+    spec = {"mode": "Copy", "source": {"topic": "backlog"}, "target": {"topic": "orders"}}
+    key = world.put("ReplayJob", "refill", spec)
+    world.merge(key, {"status": {"phase": phase}})
+    return key
+
+
+@pytest.mark.parametrize(("phase", "is_watched"), [("Running", False), ("Suspended", True), ("Completed", True)])
+async def test_a_topic_that_a_replay_fills_is_not_expected_to_keep_growing(world, sampler, phase, is_watched):
+    job = put_copy(world, phase)
+    for _ in range(2):
+        await sample_baseline(world, sampler, later=10)
+    world.merge(job, {"status": {"phase": "Completed"}})
+    samples = await sample_baseline(world, sampler, later=10)
+    assert bool(samples[-1].offsets) == is_watched
+
+
+async def test_no_topic_of_a_cluster_that_is_being_restored_is_expected_to_keep_growing(world, sampler, monkeypatch):
+    await sample_baseline(world, sampler)
+    monkeypatch.setattr(client_sampler, "is_being_filled", lambda _: True)
+    samples = await sample_baseline(world, sampler, later=10)
+    assert not samples[-1].offsets
+
+
+async def test_a_replay_that_starts_in_the_soak_does_not_hide_its_target(world, sampler):
+    put_copy(world, "Running")
+    for _ in range(2):
+        world.now += timedelta(seconds=10)
+        snapshot = KafkaSnapshot(await world.admin())
+        samples = await sampler.sample_soak(CLUSTER, NODES, snapshot, "now", ends("orders", 0), 60)
+    assert list(samples[-1].offsets) == ends("orders", 0)
+
+
 async def test_samples_are_ten_seconds_apart_and_one_is_taken_at_the_end_of_the_minute(world, sampler):
     for _ in range(16):
         samples = await sample_baseline(world, sampler, later=4)

@@ -37,9 +37,10 @@ def measure_before(sample, seconds=60):
     return baseline.add_samples(None, samples, [fleet.member(node) for node in fleet.nodes], 60, BEGIN)
 
 
-def assess_canary(clients, *, seconds=60, every=10, before=None, sample=None):
+def assess_canary(clients, *, seconds=60, every=10, before=None, sample=None, upgraded=frozenset({1})):
     samples = [(sample or clients.sample)(at) for at in range(CHANGE + 30, CHANGE + 31 + seconds, every)]
-    verdict = assess_clients(samples, before or measure_before(sample or clients.sample), {1}, {0, 2})
+    before = before or measure_before(sample or clients.sample)
+    verdict = assess_clients(samples, before, upgraded, {0, 1, 2} - upgraded)
     return verdict.result, "; ".join(verdict.why)
 
 
@@ -180,14 +181,47 @@ def test_silence_on_the_canary_alone_pauses_until_the_deadline(clients, silent):
     assert "(orders-1), although the partitions on unchanged brokers continue" in why
 
 
-@pytest.mark.parametrize(
-    "silent", [ends("orders"), commits("billing", "orders"), ends("orders", 0), ends("orders", 0, 1)]
-)
-def test_silence_that_is_not_confined_to_the_canary_passes_and_is_mentioned(clients, silent):
+@pytest.mark.parametrize("silent", [ends("orders"), commits("billing", "orders"), ends("orders", 0, 1)])
+def test_a_topic_or_group_that_falls_silent_with_the_canary_pauses_until_the_deadline(clients, silent):
     clients.stop(silent, CHANGE)
     result, why = assess_canary(clients)
+    assert result is PAUSE_UNTIL_DEADLINE
+    assert why.endswith("since the change of broker 1")
+
+
+def test_a_refusal_that_health_checks_hide_is_noticed_by_its_silence(clients):
+    clients.fail(1, CLOSED, 0)
+    clients.fail(1, CLOSED, CHANGE)
+    clients.stop(ends("orders"), CHANGE)
+    result, why = assess_canary(clients)
+    assert result is PAUSE_UNTIL_DEADLINE
+    assert why.startswith("records have stopped arriving in topic orders")
+
+
+@pytest.mark.parametrize(
+    ("silent", "upgraded"), [(ends("orders", 0), {1}), (ends("orders"), {1, 2}), (commits("billing", "orders"), {1, 2})]
+)
+def test_silence_on_other_brokers_or_in_a_later_soak_passes_and_is_mentioned(clients, silent, upgraded):
+    clients.stop(silent, CHANGE)
+    result, why = assess_canary(clients, upgraded=upgraded)
     assert result is PASS
     assert why.endswith("but Sluice saw no lasting refusal")
+
+
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_a_verdict_tells_silence_from_failed_logins(clients, is_silent):
+    if is_silent:
+        clients.stop(ends("orders"), CHANGE)
+    else:
+        clients.fail(1, LOGINS, CHANGE)
+    samples = [clients.sample(at) for at in range(CHANGE, CHANGE + 61, 10)]
+    verdict = assess_clients(samples, measure_before(clients.sample), {1}, {0, 2})
+    assert (verdict.result, verdict.has_silence) == (PAUSE_UNTIL_DEADLINE, is_silent)
+
+
+def test_errors_are_not_reported_as_a_number_of_requests(clients):
+    clients.fail(1, DENIED, CHANGE)
+    assert "returned 60 TOPIC_AUTHORIZATION_FAILED errors for Produce requests" in assess_canary(clients)[1]
 
 
 def test_one_silent_partition_is_not_local_while_the_canary_serves_another_of_its_topic(clients):
@@ -239,9 +273,11 @@ def test_unread_counters_are_reported_and_offsets_still_count(clients, when):
     assert assess_canary(clients, before=before)[0] is PAUSE_UNTIL_DEADLINE
 
 
-def test_unknown_error_codes_count_but_not_those_of_elections_or_of_administration():
+def test_unknown_error_codes_count_but_not_those_of_elections_transactions_or_administration():
     assert is_client_error("Produce", "AN_ERROR_OF_KAFKA_9")
     assert not is_client_error("Produce", "NOT_LEADER_OR_FOLLOWER")
+    assert is_client_error("Produce", "NOT_ENOUGH_REPLICAS")
+    assert not is_client_error("OffsetFetch", "UNSTABLE_OFFSET_COMMIT")
     assert not is_client_error("ApiVersions", "UNSUPPORTED_VERSION")
     assert not is_client_error("DescribeGroups", "GROUP_ID_NOT_FOUND")
 

@@ -10,7 +10,7 @@ from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, RecordUpgrade, SampleBaseline, SoakNodes
 from sluice.plan.times import format_time
-from tests.unit.plan.cluster.upgrade.played_clients import CLOSED, LOGINS, TOO_LARGE, PlayedClients, ends
+from tests.unit.plan.cluster.upgrade.played_clients import CLOSED, LOGINS, TOO_LARGE, PlayedClients, commits, ends
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet
 
 DEADLINE = 120
@@ -155,6 +155,33 @@ def test_failed_logins_and_silence_on_the_canary_are_rolled_back_after_the_deadl
     assert (fleet.record.phase, fleet.record.clients_failing_since) == (UpgradePhase.ROLLING_BACK, None)
 
 
+@pytest.mark.parametrize("silent", [ends("orders"), commits("billing", "orders")])
+@pytest.mark.parametrize("delay", [0, 25])
+def test_a_canary_with_which_a_topic_or_group_falls_silent_pauses_and_is_rolled_back(fleet, clients, silent, delay):
+    clients.stop(silent, restart_canary(fleet) + delay)
+    [paused] = run(fleet, DEADLINE)
+    assert paused.startswith("the upgrade is paused")
+    fleet.play(UpgradePhase.ROLLED_BACK)
+    assert fleet.order == [1]
+
+
+def test_a_silent_canary_continues_when_the_records_come_back(fleet, clients):
+    changed = restart_canary(fleet)
+    clients.stop(ends("orders"), changed, until=changed + 120)
+    paused, continued = run(fleet, 150)[:2]
+    assert paused.startswith("the upgrade is paused")
+    assert continued.startswith("the upgrade continues")
+    fleet.play(UpgradePhase.COMPLETE)
+
+
+def test_a_group_that_rebalances_at_the_end_of_the_soak_only_delays_the_verdict(fleet, clients):
+    changed = restart_canary(fleet)
+    clients.stop(commits("billing", "orders"), changed + 35, until=changed + 85)
+    messages = run(fleet, 600)
+    assert fleet.record.phase is UpgradePhase.COMPLETE
+    assert not any("paused" in message for message in messages)
+
+
 def test_failures_that_begin_late_in_the_soak_are_observed_until_they_have_lasted(fleet, clients):
     clients.fail(1, TOO_LARGE, restart_canary(fleet) + 42)
     fleet.play(UpgradePhase.ROLLED_BACK)
@@ -192,7 +219,7 @@ def test_a_pause_does_not_end_because_the_rest_of_the_topic_falls_silent_too(fle
     clients.stop(ends("orders", 1), changed)
     clients.stop(ends("orders", 0, 2), changed + 55)
     fleet.play(UpgradePhase.ROLLED_BACK)
-    assert fleet.record.evidence[0].endswith("after clients failed on broker 1")
+    assert fleet.record.evidence[0].endswith("since the change of broker 1")
 
 
 def test_a_long_soak_does_not_pass_because_the_refused_client_has_given_up(fleet, clients):
@@ -214,8 +241,10 @@ def test_a_soak_with_time_for_few_samples_still_ends_in_a_verdict(fleet, clients
 
 def test_an_offset_that_stopped_in_one_soak_is_not_expected_in_the_next(fleet, clients):
     fleet.policy = Upgrade.model_validate({"canary": {"steps": [{"count": 1}]}})
-    clients.stop(ends("orders"), restart_canary(fleet))
+    changed = restart_canary(fleet)
+    clients.stop(ends("orders"), changed, until=changed + 40)
     time_until_next_node(fleet)
+    clients.stop(ends("orders"), fleet.now.timestamp())
     clients.fail(2, CLOSED, fleet.now.timestamp())
     run(fleet, 200)
     assert (fleet.record.phase, bool(fleet.record.clients_failing_since)) == (UpgradePhase.PROGRESSING, True)
