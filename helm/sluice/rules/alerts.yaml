@@ -344,7 +344,7 @@ groups:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: clients fail on the upgraded brokers"
           description: >-
             Sluice has paused an upgrade, because the upgraded brokers refuse clients, or offsets have stopped growing
-            only on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`.
+            on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`.
             The message of the cluster's Ready condition has the evidence.
           runbook_url: docs/runbooks/SluiceCanaryClientsFailing.md
       - alert: SluiceRollStuck

@@ -42,12 +42,31 @@ def test_clients_judge_a_soak_only_while_unchanged_brokers_exist(moment, is_judg
 
 
 @pytest.mark.parametrize(
-    ("change", "is_rolled_back"), [("closed connections", False), ("failed logins", True), ("silent partition", True)]
+    ("change", "is_rolled_back"),
+    [
+        ("closed connections", False),
+        ("failed logins", True),
+        ("silent partition", True),
+        ("behind health checks", True),
+        ("silent group", True),
+    ],
 )
 def test_a_pause_has_a_deadline_only_for_failed_logins_and_silence(change, is_rolled_back):
     with story("operations", 1) as simulation:
         simulation.verdicts.pause_for_clients(change=change, ending="deadline")
         assert ("UpgradeRolledBack" in _list_setbacks(simulation)) == is_rolled_back
+
+
+def test_a_canary_whose_topic_has_fallen_silent_continues_when_the_records_come_back():
+    with story("operations", 1) as simulation:
+        simulation.verdicts.pause_for_clients(change="blocked connections", ending="recovery")
+        assert _list_setbacks(simulation) == {"ClientsFailing"}
+
+
+def test_a_second_change_does_not_hide_a_silent_topic():
+    with story("operations", 1) as simulation:
+        simulation.verdicts.edit_paused_upgrade(change="blocked connections", edit="unrelated")
+        assert "ClientsFailing" in _list_setbacks(simulation)
 
 
 @pytest.mark.parametrize(("change", "soak"), [("silent partition", 60), ("old TLS", 300)])

@@ -23,11 +23,15 @@ _FEWEST_SAMPLED_SECONDS = 3 * SAMPLE_INTERVAL
 
 
 class BadChange(NamedTuple):
-    """A refusal, the patterns that the message about it must contain, and whether the producer stalls."""
+    """A refusal, the patterns that the message about it must contain, and whether the producer stalls.
+
+    ``noise`` has the signs that all brokers count with any revision.
+    """
 
     refusal: Refusal
     words: tuple = ()
     stalls: bool = False
+    noise: tuple = ()
 
 
 def _refuse_with(code, request, stops=None, per_second=0.3):
@@ -61,10 +65,15 @@ DOUBTFUL = {
     "failed logins": BadChange(Refusal(Sign(FAILED_LOGIN, 2.5)), (_LISTENER,)),
     "silent partition": BadChange(Refusal(None, PRODUCERS), (PAYMENTS,)),
     "unread partition": BadChange(Refusal(None, CONSUMERS), (_GROUP,)),
+    "blocked connections": BadChange(Refusal(None, PRODUCERS), (PAYMENTS,), stalls=True),
+    "behind health checks": BadChange(
+        Refusal(Sign(CLOSED, 2), PRODUCERS), (PAYMENTS,), stalls=True, noise=(Sign(CLOSED, 3),)
+    ),
+    "silent group": BadChange(Refusal(None, MEMBERS), (_GROUP,)),
 }
-"""A refusal alone, or a silence on the canary alone."""
+"""A refusal alone, or a silence alone."""
 _OF_PRODUCERS = [name for name, change in FATAL.items() if change.refusal.stops == PRODUCERS]
-_WITH_DEADLINE = ("failed logins", "silent partition", "unread partition")
+_WITH_DEADLINE = ("failed logins", *(name for name, change in DOUBTFUL.items() if change.refusal.stops))
 _RESTART_ERRORS = {
     "UNKNOWN_LEADER_EPOCH": "Fetch",
     "FENCED_LEADER_EPOCH": "Fetch",
@@ -88,6 +97,8 @@ HARMLESS = (
     "brief refusal",
     "replicas reconnect",
 )
+_ENDS_OF_CLIENTS = ("job ends", "consumer is killed")
+"""These events are harmless only after the canary's soak, in which nothing tells them from a refusal."""
 BACKGROUNDS = ("steady", "steady", "faint noise", "loud noise", "loud noise on one broker", "bursts")
 _OLD_LISTENERS = [{"name": "tls", "port": 9093}, {"name": "old", "port": 9094}]
 
@@ -247,7 +258,7 @@ class Verdicts(Subject):
     @action(5, is_epilogue=True, change=DOUBTFUL, ending=("recovery", "deadline", "deadline", "switch"), death=DEATHS)
     def pause_for_clients(self, change, ending, death=None):
         cluster, behavior = self._cluster, Behavior(refusal=DOUBTFUL[change].refusal)
-        self.begin_episode(death)
+        self._begin_doubtful_episode(change, death)
         self.start(behavior)
         self.require_verdict(PAUSED)
         self._require_words(DOUBTFUL[change].words)
@@ -260,6 +271,10 @@ class Verdicts(Subject):
             behavior.refusal = None
         self._require_going_on("a pause ends with its cause, or when the check is switched off")
         self.finish_upgrade()
+
+    def _begin_doubtful_episode(self, change, death=None):
+        self.begin_episode(death, stalls=DOUBTFUL[change].stalls)
+        self._clients.noise = [(sign, None) for sign in DOUBTFUL[change].noise]
 
     def _outlast_deadline(self, *, is_fatal):
         """Returns whether the upgrade was rolled back. The deadline may count from the first refusal, or the pause."""
@@ -277,7 +292,7 @@ class Verdicts(Subject):
     def edit_paused_upgrade(self, change, edit):
         """After an unrelated edit, the canary's refusals are older than the latest change, and still its fault."""
         cluster, refusal = self._cluster, DOUBTFUL[change].refusal
-        self.begin_episode()
+        self._begin_doubtful_episode(change)
         canary = self.start(Behavior(refusal=refusal))
         self.require_verdict(PAUSED)
         put_back = self._put_back
@@ -369,7 +384,7 @@ class Verdicts(Subject):
 
     @action(8, is_epilogue=True, event=HARMLESS, background=BACKGROUNDS, delay=(0, 0, 12), soak=_SOAKS, death=DEATHS)
     def change_harmlessly(self, event, background="steady", delay=0, soak=60, death=None):
-        """The event happens ``delay`` seconds after the canary leads again."""
+        """The event happens ``delay`` seconds after the canary leads again, or after the next broker has stopped."""
         cluster, clients = self._cluster, self._clients
         self.begin_episode(death)
         self._set_background(background)
@@ -377,11 +392,17 @@ class Verdicts(Subject):
             clients.add_producer("exports", cluster.list_brokers())
             for broker in cluster.list_brokers():
                 clients.add_producer(f"exports-{broker}", [broker])
-        canary = self.start(Behavior(), soak)
-        cluster.later(delay, lambda: self._disturb(event, canary))
+        is_later = event in _ENDS_OF_CLIENTS
+        canary = self.start(Behavior(), soak, steps=[{"count": 1, "soakSeconds": soak}] * is_later)
+        if not is_later:
+            cluster.later(delay, lambda: self._disturb(event, canary))
         self.require_verdict(PASSED)
         if background != "bursts" and death is None:
             self._require_report(was_tested=True)
+        if is_later:
+            cluster.later(delay, lambda: self._disturb(event, canary))
+            promise = "a client that stops after the canary's soak doesn't stop an upgrade"
+            self._watch(promise, lambda: len(cluster.restarts) > 2, self._patience + PROMPTLY)
         self.finish_upgrade(may_have_paused=False)
 
     def _set_background(self, background):

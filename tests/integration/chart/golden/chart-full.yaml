@@ -1386,8 +1386,8 @@ spec:
       annotations:
         summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: clients fail on the upgraded brokers'
         description: Sluice has paused an upgrade, because the upgraded brokers refuse clients, or offsets have stopped growing
-          only on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`. The
-          message of the cluster's Ready condition has the evidence.
+          on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`. The message
+          of the cluster's Ready condition has the evidence.
         runbook_url: https://docs.example/runbooks/SluiceCanaryClientsFailing.md
     - alert: SluiceRollStuck
       expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*|ClientsFailing\"\

@@ -28,8 +28,9 @@ from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.times import format_time
 
-_FRESH_FOR: Final = timedelta(hours=2)
-"""Samples that are older when the first broker's turn comes, as after a wait for a maintenance window, are replaced."""
+_FRESH_FOR: Final = timedelta(minutes=5)
+"""Samples that are older when the first broker's turn comes, as after a wait for a maintenance window, are replaced.
+Otherwise the canary would be blamed for the silence of a job that has ended in the meantime."""
 _HOUR: Final = 3600
 _BOTH_ROLES_RANK: Final = 1000
 """Added to the rank of a broker that both leads busy partitions and coordinates groups, so that it outranks others."""

@@ -44,13 +44,14 @@ def assess_clients(
     upgraded: Collection[int],
     unchanged: Collection[int],
     *,
+    inherited: Collection[int] = (),
     is_paused: bool = False,
     is_hasty: bool = False,
 ) -> AnalysisVerdict:
     """The verdict on the ``upgraded`` brokers in the samples. A passed verdict says how well clients tested them.
 
-    ``is_paused`` is whether clients have already been found to fail in this soak. ``is_hasty`` gives groups no time
-    to rebalance, so the verdict is only a reason to keep observing.
+    The ``inherited`` brokers are no canaries, as in `UpgradeNode`. ``is_paused`` is whether clients have already been
+    found to fail in this soak. ``is_hasty`` gives groups no time to rebalance, so the verdict is only a suspicion.
     """
     earlier = recall_failure_rates(baseline)
     comparable = [broker for broker in sorted(upgraded) if broker in earlier]
@@ -58,11 +59,12 @@ def assess_clients(
     silences = find_silences(samples, recall_steady_offsets(baseline), upgraded, is_hasty=is_hasty)
     local = [silence for silence in silences if silence.local]
     in_use = _find_served(samples, baseline, upgraded)
+    is_canary = len(set(upgraded).difference(inherited) or upgraded) == 1
     stopped = [
         silence
         for silence in silences
         if any(_is_served_by(samples[-1], offset, upgraded) for offset in silence.offsets)
-        and (is_paused or (len(upgraded) == 1 and (silence.noun, silence.name) not in in_use))
+        and (is_paused or (is_canary and (silence.noun, silence.name) not in in_use))
     ]
     if not (refusals or local or stopped):
         unread = [one for one in upgraded if one not in earlier or measure_failure_rates(samples, one) is None]

@@ -147,7 +147,8 @@ def check_clients(
     undisturbed = [sample for sample in samples if sample.at >= since - 1]
     is_undisturbed = len(undisturbed) > PARTS and count_sampled_seconds(undisturbed) >= enough
     brokers, others = find_compared_brokers(state.members)
-    assess = partial(assess_clients, baseline=record.baseline, upgraded=brokers, unchanged=others)
+    inherited = {member.node.id for member in state.members if member.inherited}
+    assess = partial(assess_clients, baseline=record.baseline, upgraded=brokers, unchanged=others, inherited=inherited)
     verdict = assess(undisturbed if is_undisturbed else samples, is_paused=record.clients_failing_since is not None)
     if verdict.result is not AnalysisResult.PASSED and is_undisturbed:
         why = [*verdict.why, *describe_recent_settings(state.settings, now)]

@@ -208,6 +208,13 @@ def test_silence_on_other_brokers_or_in_a_later_soak_passes_and_is_mentioned(cli
     assert why.endswith("but Sluice saw no lasting refusal")
 
 
+def test_the_canary_of_a_second_change_answers_for_silence_beside_a_broker_that_has_both_changes(clients):
+    clients.stop(ends("orders"), CHANGE)
+    samples = [clients.sample(at) for at in range(CHANGE, CHANGE + 61, 10)]
+    verdict = assess_clients(samples, measure_before(clients.sample), {1, 2}, {0}, inherited={2})
+    assert verdict.result is PAUSE_UNTIL_DEADLINE
+
+
 @pytest.mark.parametrize("is_silent", [False, True])
 def test_a_verdict_tells_silence_from_failed_logins(clients, is_silent):
     if is_silent:

@@ -102,7 +102,7 @@ def test_samples_from_before_a_long_wait_are_replaced(fleet):
     fleet.look()
     assert fleet.record.baseline.sampled_at
     fleet.observed = {"samples": ()}
-    fleet.now += timedelta(hours=3)
+    fleet.now += timedelta(minutes=6)
     assert isinstance(fleet.decide(), SampleBaseline)
 
 
