@@ -117,7 +117,7 @@ def explain_refused_request(user: User, cluster: Cluster | None, *, revoke: bool
         )
     if user.status.principals and not revoke:
         return explain_rotation_wait(user.status.former_logins, key_policy(user, cluster), datetime.now(UTC))
-    return explain_unrotatable(user, cluster)
+    return explain_unrotatable(user, cluster, revoke=revoke)
 
 
 def describe_unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:

@@ -225,7 +225,7 @@ async def remove_dropped_acls(scan: UserScan, user: User) -> None:
 
 
 def _revocation_due(cluster: Cluster, user: User) -> str | None:
-    return None if rotation.explain_unrotatable(user, cluster) else rotation.revocation_due(user)
+    return None if rotation.explain_unrotatable(user, cluster, revoke=True) else rotation.revocation_due(user)
 
 
 def _retry_with(error: Exception, before: Outcome | Exception) -> Exception:

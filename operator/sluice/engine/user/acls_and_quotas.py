@@ -62,7 +62,7 @@ async def observe_users(admin: KafkaAdmin, users: Sequence[User], cluster: Clust
         _unless_refused(admin.describe_user_quotas(names)),
     )
     # For a single name, only its own principal's ACLs were read, so those of its marker principals are still missing.
-    if cluster.status.logins and acls is not None and only_name is not None:
+    if (cluster.status.logins or cluster.spec.external) and acls is not None and only_name is not None:
         markers = _list_marker_principals(only_name, users, cluster)
         marker_acls = await asyncio.gather(*(admin.describe_acls(marker) for marker in markers))
         acls = acls.union(*marker_acls)
@@ -93,6 +93,8 @@ async def observe_users(admin: KafkaAdmin, users: Sequence[User], cluster: Clust
 
 def _list_marker_principals(name: str, users: Sequence[User], cluster: Cluster) -> list[str]:
     """The principals in whose ACLs Sluice records a User's logins, subjects, revocations and listeners."""
+    if cluster.spec.external is not None:
+        return [revocations_principal(name)]
     markers = [logins_principal(name), subjects_principal(name), revocations_principal(name)]
     if list_markable_listeners(cluster) or any(has_no_credentials(user.spec) for user in users):
         markers.append(marks_principal(name))
@@ -242,17 +244,17 @@ async def end_logins(
 
 
 async def record_revocation(
-    admin: KafkaAdmin, name: str, observed: ObservedUser, successor: str, now: datetime
+    admin: KafkaAdmin, name: str, observed: ObservedUser, successor: str, now: datetime, *, external: bool = False
 ) -> None:
     """Record in ACLs that all logins of a user but ``successor`` are revoked. This outlasts the User and backups."""
-    if not observed.revoked:
+    if not observed.revoked and not external:
         await admin.create_acls([revocation_acl(name)])
     recorded = list(observed.revocations)
     if not recorded or recorded[-1].successor != successor:
         recorded.append(LastRevocation(max([int(now.timestamp()), *(old.seconds + 1 for old in recorded)]), successor))
-        await admin.create_acls([last_revocation_acl(name, recorded[-1])])
+        await admin.create_acls([last_revocation_acl(name, recorded[-1], external=external)])
     if recorded[:-1]:
-        await admin.delete_acls([last_revocation_acl(name, record) for record in recorded[:-1]])
+        await admin.delete_acls([last_revocation_acl(name, record, external=external) for record in recorded[:-1]])
 
 
 async def release_subjects(admin: KafkaAdmin, name: str, subjects: Sequence[str]) -> None:

@@ -40,7 +40,7 @@ async def record_clients(work: UserWork) -> None:
     records = []
     contents = _describe_secret(secret) if secret.body else None
     password_ends = _password_ends(
-        user, secret, logins=rotates_by_principals(user, cluster) or bool(cluster.status.logins)
+        user, secret, logins=rotates_by_principals(user, cluster, work.observed) or bool(cluster.status.logins)
     )
     for name in user.spec.restart_on_rotation:
         workload = await _read_workload(context, user, name) if contents is None and name not in known else None

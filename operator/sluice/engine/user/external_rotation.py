@@ -17,6 +17,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acls_and_quotas import describe_client_quotas, end_principal, set_placeholder, wanted_acls
+from sluice.engine.user.external_revocation_records import record_in_acl
 from sluice.engine.user.login_audit import audit_logins
 from sluice.engine.user.logins import CurrentLogin, RotatingCredentials, read_issued_login
 from sluice.engine.user.secret import access_of
@@ -47,7 +48,7 @@ _AGAIN: Final = timedelta(minutes=1)
 
 
 class UserPrincipals(RotatingCredentials):
-    """For passwords on an external cluster with ``spec.keys``: each login is a principal with the User's ACLs."""
+    """For passwords on an external cluster, with ``spec.keys`` or after a revocation: each login is a principal."""
 
     _noun, _audit_retry = "principal", _AGAIN
     manages_subjects = False
@@ -96,7 +97,7 @@ class UserPrincipals(RotatingCredentials):
         issued = read_issued_login(self.work)
         ours = self.work.ours
         valid = external_rotation.valid_principals(self.user, self.observed, issued.login if issued else None)
-        all_ended = any(has_placeholder(state.scram) for state in self.observed.principals.values())
+        all_ended = external_rotation.may_be_revoked(self.user, self.observed, issued.login if issued else None)
         has_foreign_traces = bool(self.observed.traces) and not ours
         return FoundCredentials(
             issued=issued, listed=valid, ours=ours, adopting=has_foreign_traces, all_ended=all_ended
@@ -235,7 +236,8 @@ class UserPrincipals(RotatingCredentials):
         """Keep the principal in the Secret. Correct its password, its ACLs, and those of the ``previous`` ones."""
         login = issued.login
         access = await self._access_of(issued.login)
-        await self._check_password(access, revoked=bool(issued.revoke or self.user.status.revoke))
+        was_revoked = bool(issued.revoke or self.user.status.revoke or self.observed.revocations)
+        await self._check_password(access, revoked=was_revoked)
         lacks_password = self._lacks_password(access)
         other_mechanisms = sorted(self._state(login).scram.keys() - {SCRAM})
         changes = map(self._changes_of, [login, *previous])
@@ -269,6 +271,8 @@ class UserPrincipals(RotatingCredentials):
         if abandoned is not None and abandoned not in {login, *found.listed}:
             await end_principal(self.admin, abandoned, self._state(abandoned))
         repairs = await self._begin_login(replacement, login, old_logins)
+        if replacement.cause is Cause.REVOCATION:
+            await record_in_acl(self.context, self.admin, user, self.observed, login)
 
         staying = [] if replacement.ends_others else sorted(old_logins - {login})
         ending = self._list_left_over({login}) if replacement.ends_others else []

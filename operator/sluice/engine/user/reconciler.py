@@ -31,6 +31,7 @@ from sluice.engine.user.broker_propagation_check import AclPropagation, LoginBro
 from sluice.engine.user.client_restarts import record_clients, restart_clients
 from sluice.engine.user.deletion import finalize_users
 from sluice.engine.user.expiry import measure_expiry, warn_of_ending_logins
+from sluice.engine.user.external_revocation_records import recall_audited_revocation
 from sluice.engine.user.external_rotation import UserPrincipals
 from sluice.engine.user.fixed_credentials import FixedCredentials
 from sluice.engine.user.listener_marks import close_previous_listeners, open_own_listeners
@@ -120,6 +121,7 @@ class UserReconciler:
         return [
             _check_support,
             self._read_secret,
+            recall_audited_revocation,
             find_origin,  # before any change: the principal may be somebody else's
             close_previous_listeners,  # before ACLs change: anonymous clients never meet ACLs that aren't for them
             self._throttle.limit_quota,  # amends the spec that later steps apply
@@ -271,7 +273,7 @@ async def _choose_credentials(work: UserWork) -> None:
     """Set ``work.credentials`` to the implementation that manages this User's kind of credentials."""
     if has_no_credentials(work.user.spec):
         work.credentials = NoCredentials(work)
-    elif rotates_by_principals(work.user, work.scan.cluster):
+    elif rotates_by_principals(work.user, work.scan.cluster, work.observed):
         work.credentials = UserPrincipals(work)
     elif (why := explain_unmanaged_principals(work.user, work.observed)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)

@@ -18,6 +18,7 @@ from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.user import acls_and_quotas
 from sluice.engine.user.broker_propagation_check import LoginBrokers
+from sluice.engine.user.external_revocation_records import record_in_acl
 from sluice.engine.user.login_audit import audit_revocation
 from sluice.engine.user.tokens import revoke_tokens
 from sluice.engine.user.user_provided_password import record_revoked_passwords
@@ -66,7 +67,9 @@ class UserRevocation:
         await read_fresh(context, user)
         if observed.subjects and user.status.tokens_revoke != asked:
             await revoke_tokens(context, admin, user, observed.subjects, asked)
-        if not external:
+        if external:
+            await record_in_acl(context, admin, user, observed, login)
+        else:
             await acls_and_quotas.record_revocation(admin, name, observed, login, context.clock())
         if successor != user.status.next_login:
             # Before the status is written: afterwards this request looks like the earlier one with that successor.

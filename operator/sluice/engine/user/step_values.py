@@ -1,5 +1,6 @@
 """The values that the steps of the User reconciler pass on, and the interface of a kind of credentials."""
 
+import asyncio
 import logging
 import weakref
 from abc import ABC, abstractmethod
@@ -23,6 +24,7 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.problem import Problem
 from sluice.plan.user.acl_and_quota_changes import AclChanges, ObservedUser, user_name
 from sluice.plan.user.acl_lockout import ExistingAcls
+from sluice.plan.user.login_names import LastRevocation
 from sluice.plan.user.scram import SCRAM
 from sluice.plan.user.tokens import PreparedSubject
 
@@ -37,6 +39,7 @@ class UserScan(ClusterScan[User]):
         cluster_id: Kafka's cluster id.
         existing: all ACLs of an external cluster, with those that the Users are about to get; none if Sluice runs it.
         claimed_subjects: the first User to claim each free token subject, which Kafka doesn't show yet.
+        audited_revocations: the audit log's last revocation of each user, once a User has needed them.
     """
 
     open_access: OpenAccess
@@ -48,6 +51,8 @@ class UserScan(ClusterScan[User]):
     propagation: AclPropagation = field(init=False)
     brokers: LoginBrokers = field(init=False)
     claimed_subjects: dict[str, str] = field(default_factory=dict)
+    audited_revocations: Mapping[str, LastRevocation] | None = None
+    audit_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 @dataclass(kw_only=True)

@@ -4,7 +4,6 @@ Valid logins and tokens' subjects aren't among them: Users create theirs again, 
 """
 
 from collections.abc import Iterable, Mapping
-from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.objects import Cluster
@@ -12,7 +11,13 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.restore.frozen_plan import RestorePlan
-from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, revocation_acl, revocations_in
+from sluice.plan.user.login_names import (
+    LastRevocation,
+    last_revocation_acl,
+    revocation_acl,
+    revocations_in,
+    revocations_in_audit,
+)
 from sluice.plan.user.tokens import cutoff_acl
 from sluice.plan.user.user_provided_password import REVOKED_PASSWORDS
 
@@ -23,10 +28,8 @@ UNRECORDED_PASSWORDS: Final = (
 
 
 def find_revocations(plan: RestorePlan, audited: Iterable[Mapping[str, Any]]) -> dict[str, LastRevocation]:
-    """The last revocation of each user. External clusters have no ACLs for them, so the audit log counts too."""
-    last = {}
-    for fact in audited:
-        last[fact["userName"]] = LastRevocation(int(datetime.fromisoformat(fact["at"]).timestamp()), fact["login"])
+    """The last revocation of each user. External clusters may have no ACLs for them, so the audit log counts too."""
+    last = revocations_in_audit(audited)
     for acl in plan.acls:
         user = acl.principal.partition(":")[2]
         for recorded in revocations_in(user, [acl]):
@@ -46,7 +49,7 @@ def list_held_topics(plan: RestorePlan) -> list[str]:
 
 def can_revoke(cluster: Cluster) -> bool:
     """Whether the cluster can keep revoked credentials from being used again."""
-    return bool(cluster.status.logins) if cluster.spec.external is None else cluster.spec.keys is not None
+    return cluster.spec.external is not None or bool(cluster.status.logins)
 
 
 def choose_revocation_acls(plan: RestorePlan, *, with_logins: bool) -> set[AclBinding]:

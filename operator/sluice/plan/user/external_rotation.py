@@ -18,8 +18,14 @@ from sluice.plan.text import join_some
 from sluice.plan.times import describe_duration, format_time
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
 from sluice.plan.user.old_login_removal import LoginVerdict, find_previous_login, unused_time
-from sluice.plan.user.rotation import FoundCredentials, LoginReplacement, to_timedelta
-from sluice.plan.user.scram import is_set_by_sluice
+from sluice.plan.user.rotation import (
+    FoundCredentials,
+    LoginReplacement,
+    has_changing_logins,
+    revocation_due,
+    to_timedelta,
+)
+from sluice.plan.user.scram import has_placeholder, is_set_by_sluice
 
 ABSENT: Final = ObservedUser(acls=frozenset(), scram={}, quotas={})
 _INTERVAL: Final = timedelta(minutes=5)
@@ -27,9 +33,8 @@ _CAVEAT: Final = "Sluice can't see which principal is used by producers and othe
 
 
 def may_have_principals(user: User, cluster: Cluster) -> bool:
-    """Whether an external Kafka may have principals from this User's rotations, even after ``spec.keys`` is removed."""
-    known = user.status.login or user.status.next_login
-    return cluster.spec.external is not None and (cluster.spec.keys is not None or known is not None)
+    """Whether an external Kafka may have principals from this User's rotations or revocations, or is to get one."""
+    return cluster.spec.external is not None and (has_changing_logins(user, cluster) or bool(revocation_due(user)))
 
 
 def lacks_password(user: User, cluster: Cluster, observed: ObservedUser) -> bool:
@@ -38,9 +43,27 @@ def lacks_password(user: User, cluster: Cluster, observed: ObservedUser) -> bool
     return cluster.spec.external is not None and by_password and not is_set_by_sluice(user_name(user), observed.scram)
 
 
-def rotates_by_principals(user: User, cluster: Cluster) -> bool:
-    """Whether each rotation gives the User a new Kafka principal, as it does for passwords on external clusters."""
-    return may_have_principals(user, cluster) and user.spec.authentication is AuthenticationType.SCRAM_SHA_512
+def rotates_by_principals(user: User, cluster: Cluster, observed: ObservedUser) -> bool:
+    """Whether each rotation gives the User a new Kafka principal, as it does for passwords on external clusters.
+
+    Without ``spec.keys``, that begins with a revocation. Kafka still shows it if the User's status is lost or older.
+    """
+    if cluster.spec.external is None or user.spec.authentication is not AuthenticationType.SCRAM_SHA_512:
+        return False
+    has_traces = bool(observed.revocations) or any(map(has_leftovers, observed.principals.values()))
+    return has_traces or may_have_principals(user, cluster)
+
+
+def may_be_revoked(user: User, observed: ObservedUser, login: str | None) -> bool:
+    """Whether Kafka has traces of a revocation that may have ended ``login``, the one in the User's Secret."""
+    if any(has_placeholder(state.scram) for state in observed.principals.values()):
+        return True
+    if not observed.revocations:
+        return False
+    last, known = observed.revocations[-1], user.status.login
+    if known is None or known.name != login or login == user_name(user):  # the login's age isn't known
+        return login != last.successor
+    return not last.spares(known.name, known.since)
 
 
 def logins_in_status(user: User) -> set[str]:
@@ -230,12 +253,6 @@ def explain_unmanaged_principals(user: User, observed: ObservedUser) -> str | No
     """The reason to refuse a User that is no longer rotated, but still has principals from rotations; or None."""
     if not (names := sorted(name for name, state in observed.principals.items() if has_leftovers(state))):
         return None
-    if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
-        return (
-            f"Kafka has this User's ACLs under {join_some(names)}, from a rotation that isn't recorded in the User's "
-            "status, for example after a restore. The password in the Secret is no longer valid, and may have been "
-            f"revoked. Set keys: {{}} in the MessagingCluster, so that the User gets a new password"
-        )
     return (
         f"an earlier rotation created ACLs for this User under {join_some(names)}, and Sluice would stop managing "
         f"them with authentication: {user.spec.authentication.value}. Set authentication: SCRAM-SHA-512, or create a "

@@ -8,7 +8,8 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
+from urllib.parse import quote, unquote
 
 from sluice.plan.kafka_types import AclBinding
 
@@ -97,16 +98,26 @@ def revocations_principal(user: str) -> str:
     return f"LastRevocation:{user}"
 
 
-def last_revocation_acl(user: str, last: LastRevocation) -> AclBinding:
+def last_revocation_acl(user: str, last: LastRevocation, *, external: bool = False) -> AclBinding:
     """The marker ACL that stores a `LastRevocation` in Kafka, where no restore of status or Secret can undo it."""
     name = f"{last.seconds}/{last.successor}"
-    return AclBinding("User", name, "Literal", revocations_principal(user), "*", "Describe", "Allow")
+    # Older brokers don't know the resource type User, and ZooKeeper can't store a name with a slash.
+    resource = ("TransactionalId", quote(name, safe="")) if external else ("User", name)
+    return AclBinding(*resource, "Literal", revocations_principal(user), "*", "Describe", "Allow")
 
 
 def revocations_in(user: str, acls: Iterable[AclBinding]) -> list[LastRevocation]:
     """Revocations of a user that these ACLs record, the latest last. There are several only after an interruption."""
-    parts = [acl.name.partition("/") for acl in acls if acl.principal == revocations_principal(user)]
+    parts = [unquote(acl.name).partition("/") for acl in acls if acl.principal == revocations_principal(user)]
     return sorted(LastRevocation(int(seconds), login) for seconds, _, login in parts if seconds.isdecimal())
+
+
+def revocations_in_audit(facts: Iterable[Mapping[str, Any]]) -> dict[str, LastRevocation]:
+    """The last revocation of each user, from the audit log's entries about revocations, oldest first."""
+    return {
+        fact["userName"]: LastRevocation(int(datetime.fromisoformat(fact["at"]).timestamp()), fact["login"])
+        for fact in facts
+    }
 
 
 def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:

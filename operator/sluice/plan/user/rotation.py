@@ -66,7 +66,7 @@ class FoundCredentials:
         adopting: the principal exists in Kafka, and somebody else created it.
         revoked: Kafka has a record that the principal was revoked once.
         last_revocation: its record of the time, if it has one.
-        all_ended: on an external cluster, a placeholder shows that no login is valid unless it is listed.
+        all_ended: on an external cluster, a revocation's traces show that no login is valid unless it is listed.
     """
 
     issued: IssuedLogin | None
@@ -324,8 +324,13 @@ def build_issued_login(
     )
 
 
-def explain_unrotatable(user: User, cluster: Cluster) -> str | None:
-    """The reason that the User's credentials can't be rotated or revoked, with the remedy; None if they can."""
+def has_changing_logins(user: User, cluster: Cluster) -> bool:
+    """Whether the cluster has ``spec.keys``, or the User has got a login without them, as by a revocation."""
+    return cluster.spec.keys is not None or (user.status.login or user.status.next_login) is not None
+
+
+def explain_unrotatable(user: User, cluster: Cluster, *, revoke: bool = False) -> str | None:
+    """The reason that the User's credentials can't be rotated (or revoked), with the remedy; None if they can."""
     if has_no_credentials(user.spec):
         return describe_missing_credentials(user, list_naming_listeners(cluster, user))
     if has_external_credentials(user.spec):
@@ -334,7 +339,7 @@ def explain_unrotatable(user: User, cluster: Cluster) -> str | None:
             "remove its spec.acls"
         )
     if cluster.spec.external is not None:
-        if cluster.spec.keys is not None or user.status.login is not None:
+        if revoke or has_changing_logins(user, cluster):
             return None
         return f"MessagingCluster {cluster.name} has no spec.keys. Add keys: {{}} to its spec"
     if cluster.status.logins:
@@ -368,7 +373,8 @@ def explain_needless_rotation(user: User) -> str | None:
 def describe_idle_requests(user: User, cluster: Cluster) -> str:
     """The condition's message about a User's requests that have no effect; empty if there are none."""
     annotations = [name for name in ASKED_BY if user.annotations.get(name)]
-    if (why := explain_unrotatable(user, cluster)) is not None:
+    only_revokes = annotations == [REVOKE_ANNOTATION] and user.spec.keys is None
+    if (why := explain_unrotatable(user, cluster, revoke=only_revokes)) is not None:
         fields = [f"the annotation {name}" for name in annotations]
         if user.spec.keys is not None:
             fields.insert(0, "spec.keys")
@@ -443,13 +449,15 @@ def find_ignored(user: User, cluster: Cluster) -> dict[str, str]:
 
     They stay ignored, since ``spec.keys`` may be set months later. While nodes restart for it, a request only waits.
     """
-    without_keys = cluster.spec.keys is None and not cluster.status.logins and user.status.login is None
-    is_unmanaged = has_external_credentials(user.spec) or has_no_credentials(user.spec)
-    impossible = is_unmanaged or (without_keys and user.status.next_login is None)
+    impossible: Collection[str] = ()
+    if has_external_credentials(user.spec) or has_no_credentials(user.spec):
+        impossible = ASKED_BY
+    elif not cluster.status.logins and not has_changing_logins(user, cluster):
+        impossible = ASKED_BY if cluster.spec.external is None else [ROTATE_ANNOTATION]
     return {
         name: value
         for name in ASKED_BY
-        if (value := user.annotations.get(name)) and (impossible or read_key_request(user, name) is None)
+        if (value := user.annotations.get(name)) and (name in impossible or read_key_request(user, name) is None)
     }
 
 
