@@ -115,6 +115,10 @@ keys=$(sed -n 's/^listener\.name\..*\.jwks\.endpoint\.url=//p' "$properties" | t
 # The supervisor adds these levels to the configuration of Log4j, and follows their changes.
 export SLUICE_LOG_LEVELS="$identity/log-levels"
 
+# The operator writes the file before the pod has a machine, so the machine's zone can only be added here.
+rack=${SLUICE_RACK:-}
+[ -z "$(property broker.rack "$properties")" ] || rack=
+
 say "starting Kafka node $NODE_ID ($PROCESS_ROLES) of cluster $cluster_id"
 # The supervisor takes this process over: it is PID 1, and passes SIGTERM on, at which Kafka hands its leaderships over
 # before it ends. A broker that dies otherwise is fenced by the supervisor.
@@ -125,4 +129,4 @@ hand_over "$properties" java ${archived:-} ${KAFKA_HEAP_OPTS:--Xms512m -Xmx512m}
     "-Djava.security.properties=$home/config/java.security" \
     "-Dlog4j2.configurationFile=$home/config/log4j2.properties" \
     ${keys:+"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${keys%,}"} \
-    ${KAFKA_JVM_OPTS:-} -cp "$libs/*" kafka.Kafka "$properties"
+    ${KAFKA_JVM_OPTS:-} -cp "$libs/*" kafka.Kafka "$properties" ${rack:+--override "broker.rack=$rack"}

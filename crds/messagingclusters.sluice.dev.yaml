@@ -175,7 +175,8 @@ spec:
                       description: Label of Kubernetes nodes that identifies the rack or zone.
                       type: string
                     resources:
-                      description: Requests and limits of the Kafka container.
+                      description: Requests and limits of the Kafka container. If neither includes `memory`, the container
+                        requests its heap size plus 512 MiB.
                       properties:
                         requests:
                           type: object
@@ -1796,6 +1797,17 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              allowListenerOutage:
+                description: Names of the listeners whose clients may be cut off. Sluice rejects a change that removes a listener,
+                  or changes its address, encryption or authentication, unless the listener is listed here. Remove the entry
+                  after the change.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 10
+                type: array
+                x-kubernetes-list-type: set
               bootstrapServices:
                 description: Further Services through which clients find the brokers, such as `my-cluster-kafka-bootstrap`.
                   Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name. The `BootstrapServicesReady`
@@ -3027,6 +3039,19 @@ spec:
                     - Alert
                     - Restart
                     type: string
+                  allowMinInSyncReplicas:
+                    additionalProperties:
+                      maxLength: 7
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^([1-9][0-9]{0,4}|default)$')
+                        message: a value of allowMinInSyncReplicas must be a whole number in quotes, or default
+                    description: Confirms changes of `min.insync.replicas` while a leader is sick. Such a change clears the
+                      eligible replicas, so no follower can take over from that leader. Each key is a topic's name in Kafka,
+                      or `*` for the cluster's default. Each value repeats the new setting, or is `default` if the topic's
+                      setting is removed.
+                    maxProperties: 1000
+                    type: object
                   uncleanElection:
                     description: Confirmations of unclean leader elections. Each entry allows a single election in one partition,
                       even though the new leader is missing acknowledged records. Without an entry, Sluice never starts an
@@ -3968,6 +3993,8 @@ spec:
             - message: 'a listener''s clientPeers have no effect without NetworkPolicies: remove clientPeers, or remove networkPolicy.enabled:
                 false'
               rule: self.networkPolicy.enabled || self.listeners.all(l, !has(l.clientPeers))
+            - message: 'an external cluster has its own listeners: remove allowListenerOutage'
+              rule: '!has(self.external) || !has(self.allowListenerOutage)'
             - message: 'Sluice creates no Services for an external cluster: remove bootstrapServices'
               rule: '!has(self.external) || !has(self.bootstrapServices)'
             - message: 'bootstrapServices lead to the ClusterIP listeners, and the cluster has none: add one, or remove bootstrapServices'

@@ -187,6 +187,10 @@ class MessagingClusterSpec(Model):
             "networkPolicy.enabled: false",
         ),
         cel(
+            "!has(self.external) || !has(self.allowListenerOutage)",
+            "an external cluster has its own listeners: remove allowListenerOutage",
+        ),
+        cel(
             "!has(self.external) || !has(self.bootstrapServices)",
             "Sluice creates no Services for an external cluster: remove bootstrapServices",
         ),
@@ -261,6 +265,14 @@ class MessagingClusterSpec(Model):
         max_length=10,
         description="Listeners to which clients connect.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
+    )
+    allow_listener_outage: list[Annotated[str, Field(min_length=1, max_length=63)]] = Field(
+        default_factory=list,
+        max_length=10,
+        description="Names of the listeners whose clients may be cut off. Sluice rejects a change that removes a "
+        "listener, or changes its address, encryption or authentication, unless the listener is listed here. Remove the "
+        "entry after the change.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     bootstrap_services: list[BootstrapService] = Field(
         default_factory=list,

@@ -21,6 +21,8 @@ Zone = Annotated[
 
 
 _SIZE: Final = r"^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$"
+HEAP_UNITS: Final = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}
+"""The bytes that each suffix of Java's heap sizes stands for."""
 
 
 class Encryption(StrEnum):
@@ -183,7 +185,8 @@ class NodePool(Model):
         default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that identifies the rack or zone."
     )
     resources: ResourceRequirements | None = Field(
-        default=None, description="Requests and limits of the Kafka container."
+        default=None,
+        description="Requests and limits of the Kafka container. If neither includes `memory`, the container requests its heap size plus 512 MiB.",
     )
     jvm: Jvm = Field(default=Jvm(), description="Settings of the Java virtual machine.")
     template: PodTemplate | None = Field(default=None, description="Replaces `spec.template` for this pool.")

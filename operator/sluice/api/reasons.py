@@ -103,6 +103,7 @@ class Reason(StrEnum):
     PARTITIONS_ADDED = "PartitionsAdded"
     NO_EVIDENCE = "NoEvidence"
     CONFIG_IGNORED = "ConfigIgnored"
+    MIN_IN_SYNC_CHANGE_REFUSED = "MinInSyncChangeRefused"
     FEWER_REPLICAS_REFUSED = "FewerReplicasRefused"
     TOO_FEW_BROKERS = "TooFewBrokers"
     REASSIGNING = "Reassigning"

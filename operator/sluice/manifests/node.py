@@ -13,6 +13,7 @@ class Node:
     Attributes:
         zone: its zone, if its pool has ``zones``.
         spreads: whether its pod prefers another zone and machine than its peers. Nodes from before 0.4.0 don't.
+        awaits_volume: whether its claim isn't bound yet, so that any machine can run it.
     """
 
     cluster: str
@@ -21,6 +22,7 @@ class Node:
     id: int
     zone: str | None = None
     spreads: bool = False
+    awaits_volume: bool = False
 
     @property
     def rack(self) -> str | None:

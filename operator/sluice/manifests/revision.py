@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from sluice.api.body import MutableBody
 from sluice.manifests import labels, names
+from sluice.manifests.first_start import find_machine_spread, set_machine_spread
 from sluice.manifests.statefulset import files_of, revision_of
 
 _KEPT: Final = ("name", "namespace", "labels", "ownerReferences")
@@ -124,8 +125,10 @@ def kept_revision(target: MutableBody, present: MutableBody, lasting: Collection
     present_secret = tls_secret_of(present["spec"]["template"])
     same_keys = present_secret == tls_secret_of(target["spec"]["template"]) or present_secret in lasting
     same_replicas = present["spec"].get("replicas") == target["spec"]["replicas"]
+    same_spread = find_machine_spread(present["spec"]["template"]) == find_machine_spread(target["spec"]["template"])
     if (
         same_keys
+        and same_spread
         and same_replicas
         and _annotation(present, labels.PREVIOUS_ANNOTATION) is None
         and not is_restarting(present)
@@ -182,6 +185,7 @@ def _with_template(
             if volume["name"] == _TLS_VOLUME:
                 volume["secret"]["secretName"] = target_secret
         pod_annotations[labels.REVISION_ANNOTATION] = names.content_hash(template)
+    set_machine_spread(template, find_machine_spread(target["spec"]["template"]))
     annotations = {labels.REVISION_ANNOTATION: pod_annotations[labels.REVISION_ANNOTATION]}
     if design is not None:
         annotations[labels.DESIGN_ANNOTATION] = design
@@ -209,6 +213,7 @@ def _template(stateful_set: Mapping[str, Any]) -> MutableBody:
     """A copy of a StatefulSet's pod template that can be applied again."""
     template: MutableBody = copy.deepcopy(dict(stateful_set["spec"]["template"]))
     template["metadata"].pop("creationTimestamp", None)
+    set_machine_spread(template, None)
     return template
 
 

@@ -7,8 +7,10 @@ from typing import Any, Final
 
 from sluice.api.body import MutableBody
 from sluice.api.containers import OWN_CONTAINER, OWN_PREFIX, OWN_VOLUMES
+from sluice.api.node_pool import HEAP_UNITS
 from sluice.api.pods import PodTemplate
 from sluice.manifests import labels, names
+from sluice.manifests.first_start import HOST_LABEL, build_machine_spread, set_machine_spread
 from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 from sluice.manifests.pods import (
@@ -40,9 +42,9 @@ STARTUP_SECONDS: Final = 7200
 """After a crash a broker reads its logs again before it opens its listeners; large disks take long."""
 PROBE_SECONDS: Final = 2
 _LISTENERS_VOLUME: Final = f"{OWN_PREFIX}listeners"
-_HOST: Final = "kubernetes.io/hostname"
 _DEFAULT_HEAP: Final = 512 * 2**20
 _LARGEST_HEAP: Final = 6 * 2**30
+_REQUESTED_BESIDE_HEAP: Final = 512 * 2**20
 
 
 @dataclass(frozen=True)
@@ -75,6 +77,8 @@ def node_stateful_set(
     pod = _pod(node, image=image, files=files, template=template, client_ports=client_ports, memory_limit=memory_limit)
     revision, design = names.content_hash(pod), _design(pod)
     pod["metadata"]["annotations"][labels.REVISION_ANNOTATION] = revision
+    if node.awaits_volume and template.affinity is None and not template.topology_spread_constraints:
+        set_machine_spread(pod, build_machine_spread(_select_peers(node)))
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -248,9 +252,27 @@ def _kafka_container(
         container["lifecycle"] = {"preStop": {"exec": {"command": ["sleep", str(CONTROLLER_STAYS_SECONDS)]}}}
     if node.pool.jvm.options:
         container["env"].append({"name": "KAFKA_JVM_OPTS", "value": " ".join(node.pool.jvm.options)})
-    if node.pool.resources:
-        container["resources"] = node.pool.resources.given()
+    if node.is_broker and node.rack is None:
+        # Kubernetes 1.35 and newer copy the machine's zone label to the pod. Without the label, the value is empty.
+        zone = {"apiVersion": "v1", "fieldPath": f"metadata.labels['{node.pool.rack_topology_key}']"}
+        container["env"].append({"name": "SLUICE_RACK", "valueFrom": {"fieldRef": zone}})
+    container["resources"] = _resources(node, heap)
     return container
+
+
+def _resources(node: Node, heap: str) -> MutableBody:
+    """The pool's resources, with a request for memory if they don't mention it. A limit implies a request."""
+    resources = node.pool.resources.given() if node.pool.resources else {}
+    requests = resources.get("requests") or {}
+    if "memory" in requests or "memory" in (resources.get("limits") or {}):
+        return resources
+    memory = int(heap[:-1]) * HEAP_UNITS[heap[-1].lower()] + _REQUESTED_BESIDE_HEAP
+    return {**resources, "requests": {**requests, "memory": f"{memory // 2**20}Mi"}}
+
+
+def _select_peers(node: Node) -> dict[str, str]:
+    """Labels of the pods that must not fail together with a node: the controllers, or else the brokers."""
+    return labels.controllers_selector(node.cluster) if node.is_controller else labels.brokers_selector(node.cluster)
 
 
 def _zone_spread(node: Node) -> MutableBody:
@@ -259,12 +281,11 @@ def _zone_spread(node: Node) -> MutableBody:
     Kubernetes' own default counts only the pods of one StatefulSet, and each node has its own. A requirement would
     leave the pod pending on machines without the label, or while one zone has no room.
     """
-    peers = labels.controllers_selector if node.is_controller else labels.brokers_selector
     return {
         "maxSkew": 1,
         "topologyKey": node.pool.rack_topology_key,
         "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": {"matchLabels": peers(node.cluster)},
+        "labelSelector": {"matchLabels": _select_peers(node)},
     }
 
 
@@ -277,11 +298,11 @@ def _affinity(node: Node, template: PodTemplate) -> MutableBody:
         affinity: MutableBody = copy.deepcopy(dict(template.affinity))
     else:
         # Pairs of a topology key and the labels of the pods to keep away from.
-        avoided = [(_HOST, labels.nodes_selector(node.cluster))]
+        avoided = [(HOST_LABEL, labels.nodes_selector(node.cluster))]
         if node.spreads and node.is_controller:
             # Otherwise a machine with a controller would be as good as a machine with a broker.
             controllers = labels.controllers_selector(node.cluster)
-            avoided += [(key, controllers) for key in dict.fromkeys((_HOST, node.pool.rack_topology_key))]
+            avoided += [(key, controllers) for key in dict.fromkeys((HOST_LABEL, node.pool.rack_topology_key))]
         preferred = [
             {"weight": 100, "podAffinityTerm": {"topologyKey": key, "labelSelector": {"matchLabels": selector}}}
             for key, selector in avoided

@@ -21,6 +21,7 @@ from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.node_measurements import refresh_node_readiness
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
+from sluice.plan.cluster.failover.sick_leader_stops import describe_paused_stop, find_kept_stop
 from sluice.plan.late_requests import REQUEST_LIMIT, REQUEST_LIMIT_TEXT
 from sluice.plan.text import name_items
 
@@ -70,11 +71,17 @@ class ClusterData:
         await conditions.write_paused(self._context, cluster, stopped=stopped)
 
     async def _describe_stop(self, cluster: Cluster) -> str | None:
-        """A message if all StatefulSets of a paused cluster are scaled to 0; else None."""
+        """A message if all StatefulSets of a paused cluster are scaled to 0, or that of a sick broker is; else None."""
         marks = {labels.CLUSTER: cluster.name}
         nodes = await self._context.kube.list("apps/v1", "StatefulSet", cluster.namespace, marks)
-        down = bool(nodes) and all(body["spec"].get("replicas") == 0 for body in nodes)
-        return ("all nodes are stopped, because their StatefulSets are scaled to 0") if down else None
+        stopped = [body["metadata"] for body in nodes if body["spec"].get("replicas") == 0]
+        if nodes and len(stopped) == len(nodes):
+            return "all nodes are stopped, because their StatefulSets are scaled to 0"
+        kept = find_kept_stop(cluster.status.sick_leader_stops)
+        for meta in stopped:
+            if kept is not None and meta["labels"].get(labels.NODE_ID) == str(kept.broker):
+                return describe_paused_stop(cluster.namespace, meta["name"], kept)
+        return None
 
     async def finalize(self, cluster: Cluster) -> None:
         """Delete or keep the data of a cluster that is being deleted, as its spec says now; then remove its finalizer.

@@ -10,6 +10,7 @@ from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.min_isr_changes import check_min_isr_changes
 from sluice.engine.topic.observation import add_defaults, find_ever_written
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
@@ -28,6 +29,7 @@ from sluice.plan.replicas import throttles
 from sluice.plan.replicas.cordons import ObservedCordons, read_cordons
 from sluice.plan.topic import default_retention, requesters
 from sluice.plan.topic.default_retention import DEFAULTS, DefaultsVerdict
+from sluice.plan.topic.min_isr_changes import ALL_TOPICS, MIN_ISR
 
 _PAUSE_SECONDS: Final = 0.25
 _MOST_LOOKS: Final = 16
@@ -175,6 +177,9 @@ async def _set_defaults(
         changes = broker_config.dynamic_changes({**wanted, **verdict.kept}, present)
     changed: set[str] = set()
     problems = [verdict.problem] if verdict.problem is not None else []
+    if MIN_ISR in changes and (waiting := await check_min_isr_changes(cluster, admin, {ALL_TOPICS: changes[MIN_ISR]})):
+        del changes[MIN_ISR]
+        problems += waiting.values()
     parts = deque(broker_config.order_alterations(changes, config))
     while parts:
         part = parts.popleft()

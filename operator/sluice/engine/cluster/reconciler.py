@@ -79,6 +79,7 @@ from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import readiness_times
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
+from sluice.engine.cluster.zones import replace_outdated_first_pods
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.broker_volumes import add_broker_volumes
@@ -95,7 +96,7 @@ from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.listeners.closed_listeners import warn_of_closed_listeners
 from sluice.plan.cluster.nodes.unknown_brokers import warn_of_unknown_brokers
-from sluice.plan.cluster.nodes.zones import warn_of_uneven_pools
+from sluice.plan.cluster.nodes.zones import warn_of_uneven_pools, warn_of_uneven_racks
 from sluice.plan.cluster.pods.external_pod_mutations import warn_of_small_limits
 from sluice.plan.read_only import is_read_only, says_read_only
 from sluice.plan.restore.result import RestoreResult
@@ -331,6 +332,7 @@ class ClusterReconciler:
             token_keys = await self._token_keys.ensure(objects)
             observed = await observe_cluster(self._context, objects, self._shake)
             observed = await ensure_nodes(objects, observed)
+            await replace_outdated_first_pods(objects, self._context.clock())
         except ChangedError:
             raise
         except UserError, WaitingError:
@@ -399,6 +401,7 @@ class ClusterReconciler:
             *observed.notes,
             *warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet")),
             *warn_of_uneven_pools(desired.nodes, desired.leaving),
+            *warn_of_uneven_racks(desired.nodes, desired.leaving, kafka.brokers),
             *warn_of_unknown_brokers(desired.broker_ids, kafka.brokers, kafka.state),
             *warn_of_malformed_request(objects.cluster),
         ]

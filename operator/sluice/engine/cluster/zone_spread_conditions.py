@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -56,7 +56,8 @@ class SpreadMonitor:
         """The conditions that the cluster has now: none if all is well."""
         cluster = objects.cluster
         places = _locate_nodes(objects, desired)
-        brokers = [places[broker] for broker in desired.staying]
+        racks = {broker.id: broker.rack for broker in kafka.brokers}  # also those that come from machines
+        brokers = [replace(places[id_], rack=places[id_].rack or racks.get(id_)) for id_ in desired.staying]
         return [
             *await self._check_quorum(cluster, places, kafka),
             *await self._check_partitions(cluster, brokers, kafka, is_transferring=bool(replicas.transfers)),

@@ -7,7 +7,7 @@ the node runs, and PersistentVolumes and Nodes, which not every installation may
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final
 
 from pydantic import ValidationError
@@ -20,7 +20,8 @@ from sluice.engine.runtime.kubernetes_node_labels import MachineCache
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
-from sluice.manifests import labels
+from sluice.manifests import labels, names
+from sluice.manifests.first_start import find_machine_spread
 from sluice.manifests.node import Node
 from sluice.plan.cluster.nodes import zones
 from sluice.plan.cluster.nodes.desired_kafka_nodes import NodesToRun
@@ -31,6 +32,8 @@ from sluice.plan.problem import Problem
 
 _CLAIM: Final = "PersistentVolumeClaim"
 _ADMISSION_SECONDS: Final = 3.0
+_SCHEDULING_TIME: Final = timedelta(seconds=30)
+"""Time for the scheduler to try a pod again whose volume has just been bound."""
 
 GetObject = Callable[[str, str], MutableBody | None]
 """Returns an object of the cluster by its kind and name."""
@@ -52,8 +55,29 @@ async def place_nodes(
         if is_placed and claim is not None and _read_record(claim) != node.zone:
             with objects.attempt():
                 await objects.patch(claim, {"metadata": {"annotations": {labels.ZONE_ANNOTATION: node.zone}}})
-    nodes = [replace(node, spreads=_is_spread(objects, node)) for node in planned.nodes]
+    nodes = [
+        replace(node, spreads=_is_spread(objects, node), awaits_volume=_awaits_volume(objects, node))
+        for node in planned.nodes
+    ]
     return replace(planned, nodes=nodes), list(problems.values())
+
+
+def _awaits_volume(objects: ClusterObjects, node: Node) -> bool:
+    return not spec_of(objects.get(_CLAIM, node.volume_claim) or {}).get("volumeName")
+
+
+async def replace_outdated_first_pods(objects: ClusterObjects, now: datetime) -> None:
+    """Delete the unscheduled pods that have the constraint of a first start, although their StatefulSet has lost it.
+
+    Such a pod was created before Sluice saw its bound volume, and the constraint may rule out that volume's machine.
+    """
+    for stateful_set in objects.all("StatefulSet"):
+        pod = objects.get("Pod", names.pod(stateful_set["metadata"]["name"]))
+        if pod is None or explain_unschedulable(pod) is None or find_machine_spread(pod) is None:
+            continue
+        age = now - datetime.fromisoformat(pod["metadata"]["creationTimestamp"])
+        if age >= _SCHEDULING_TIME and find_machine_spread(stateful_set["spec"]["template"]) is None:
+            await objects.discard(pod)
 
 
 def _is_spread(objects: ClusterObjects, node: Node) -> bool:

@@ -26,6 +26,7 @@ from sluice.engine.topic.config_changes import (
     find_refused_retentions,
 )
 from sluice.engine.topic.creation import create_missing_topics
+from sluice.engine.topic.min_isr_changes import check_min_isr_changes
 from sluice.engine.topic.replication_factor import (
     brokers_for_new_topics,
     change_replica_counts,
@@ -46,6 +47,7 @@ from sluice.plan.topic.applied_retention_tracking import is_retention_waiting
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
 from sluice.plan.topic.ignored_broker_settings import limit_while_ignored
+from sluice.plan.topic.min_isr_changes import MIN_ISR
 from sluice.plan.topic.shorter_retention_confirmation import RetentionCuts
 from sluice.plan.topic.shorter_retention_effect import (
     TopicContents,
@@ -58,7 +60,17 @@ logger = logging.getLogger(__name__)
 
 
 async def plan_topics(scan: TopicScan) -> None:
-    """Step: decide what each topic needs. It sends no request."""
+    """Step: decide what each topic needs. It sends requests only if ``min.insync.replicas`` is to change."""
+    await _plan_each_topic(scan)
+    changing = {kafka_name(topic): topic.key for topic in scan.resources if MIN_ISR in scan.plans[topic.key].config}
+    changes = {name: scan.plans[key].config[MIN_ISR] for name, key in changing.items()}
+    if problems := await check_min_isr_changes(scan.cluster, scan.admin, changes):
+        for name, problem in problems.items():
+            scan.observed[changing[name]] = replace(scan.observed[changing[name]], min_isr_problem=problem)
+        await _plan_each_topic(scan)
+
+
+async def _plan_each_topic(scan: TopicScan) -> None:
     cluster = scan.cluster
     brokers = eligible_brokers(cluster, scan.brokers)
     resizes = count_free_moves(cluster, scan.moving) > 0

@@ -46,6 +46,7 @@ def list_possible_states(body: Body, old: Body, *, had_cluster: bool) -> Iterato
 
 
 def _list_cluster_states(body: Body, old: Body) -> Iterator[PossibleState]:
+    yield PossibleState("the brokers haven't served the previous listener yet", {"listeners": []})
     growing = _make_false_condition(ConditionType.READY, Reason.GROWING_VOLUMES)
     yield PossibleState("the volumes haven't grown to the previous size", growing)
     opened = {"restore": {"phase": RestorePhase.COMPLETED.value}}

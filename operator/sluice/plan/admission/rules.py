@@ -37,7 +37,7 @@ from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.config.broker_config import list_replication_refusals
 from sluice.plan.cluster.config.logger_names import warn_of_log_levels
 from sluice.plan.cluster.listeners.bootstrap_services import refuse_early_confirmations
-from sluice.plan.cluster.listeners.listener_changes import warn_of_listener_changes
+from sluice.plan.cluster.listeners.listener_changes import check_listener_changes
 from sluice.plan.cluster.listeners.open_listener_admission import (
     refuse_forbidden_listeners,
     warn_of_forbidden_listeners,
@@ -146,7 +146,7 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
     if body["kind"] == "MessagingCluster":
         warnings += [*warn_of_tenant_changes(body, old_body, view.dependents), *warn_of_unapplied_fields(body)]
         warnings += warn_of_pool_zones(body)
-        warnings += warn_of_listener_changes(body, old_body)
+        warnings += check_listener_changes(body, old_body)[1]
         warnings += warn_of_unprotected_listeners(body, old_body, view.dependents)
         if not view.allow_open_listeners:
             warnings += warn_of_forbidden_listeners(body)
@@ -224,6 +224,7 @@ def _check_cluster(body: Body, old_body: Body | None, spec: MessagingClusterSpec
     yield from _check_volume_sizes(old_body, spec)
     yield from refuse_own_namespace(body, old_body, spec)
     yield from check_removed_ids(body, old_body)[0]
+    yield from check_listener_changes(body, old_body)[0]
     yield from refuse_early_confirmations(body, old_body)
     if not view.allow_open_listeners:
         yield from refuse_forbidden_listeners(body, old_body)

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
+from sluice.api.node_pool import HEAP_UNITS
 from sluice.api.quantity import is_quantity
 from sluice.api.reading import read
 from sluice.manifests.names import SUPERVISOR_PORT
@@ -27,8 +28,6 @@ from sluice.plan.tenant.prefixes import describe_overlaps
 
 BESIDE_HEAP: Final = 128 * 2**20
 """Memory in bytes that Java and Kafka need at least in addition to the heap."""
-HEAP_UNITS: Final = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}
-"""The bytes that each suffix of Java's heap sizes stands for."""
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?")
 _HOST: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*\.?")
 

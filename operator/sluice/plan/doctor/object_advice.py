@@ -175,6 +175,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PARTITION_INCREASE_REFUSED: Advice(Severity.ERROR, _SPEC),
     Reason.SHORTER_RETENTION_REFUSED: Advice(Severity.ERROR, _SPEC),
     Reason.CONFIG_IGNORED: Advice(Severity.ERROR, _SPEC),
+    Reason.MIN_IN_SYNC_CHANGE_REFUSED: Advice(Severity.ERROR, _SPEC),
     Reason.FEWER_REPLICAS_REFUSED: Advice(Severity.ERROR, _SPEC),
     Reason.TOO_FEW_BROKERS: Advice(Severity.ERROR, _SPEC),
     Reason.REASSIGNING: Advice(Severity.WARNING, _UNDER_WAY, transient=True),
@@ -500,11 +501,15 @@ def _diagnose_safeguards(key: Key, conditions: Mapping[str, Body], now: datetime
 def _diagnose_pause(body: Body, key: Key) -> Iterator[DoctorFinding]:
     if is_paused(body):
         blocks = "every change to the object, and the renewal of its certificates"
+        what = f"the annotation {PAUSED_ANNOTATION} suspends its reconciliation"
+        ready = ready_condition(body)
+        if key.kind == "MessagingCluster" and (ready.get("status"), ready.get("reason")) == ("False", Reason.PAUSED):
+            what = ready["message"]  # it may report a stopped broker
         yield DoctorFinding(
             severity=Severity.WARNING,
             about=key,
             reason=Reason.PAUSED.value,
-            what=f"the annotation {PAUSED_ANNOTATION} suspends its reconciliation",
+            what=what,
             blocks=blocks if key.kind != "ReplayJob" else "its workers: nothing is copied",
             next=format_command(
                 f"kubectl -n {{namespace}} annotate {{plural}}.sluice.dev {{name}} {PAUSED_ANNOTATION}-", key

@@ -16,6 +16,7 @@ from sluice.plan.replicas.replication_factor import Placement, place_replicas
 from sluice.plan.text import format_count, name_items
 from sluice.plan.topic.adoption import TopicSize, describe_needed_confirmation
 from sluice.plan.topic.config_changes import config_changes, describe_ignored_keys, wanted_config
+from sluice.plan.topic.min_isr_changes import MIN_ISR
 from sluice.plan.topic.record_lifetime import MIN_LAG
 from sluice.plan.topic.shorter_retention_confirmation import (
     RetentionCut,
@@ -49,6 +50,7 @@ class ObservedTopic:
         trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.applied_retention_tracking`).
         locked: prefixes of the keys whose changes have to wait (`sluice.plan.settings.temporary_topic_overrides`).
         readers: the ConsumerGroups that list it, if it is to get more partitions.
+        min_isr_problem: why its ``min.insync.replicas`` may not change now (`sluice.plan.topic.min_isr_changes`).
     """
 
     topic: TopicDescription | None = None
@@ -62,6 +64,7 @@ class ObservedTopic:
     trimming: tuple[RetentionCut, ...] = ()
     locked: tuple[str, ...] = ()
     readers: tuple[str, ...] = ()
+    min_isr_problem: Problem | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -228,11 +231,14 @@ def _plan_config(
     unconfirmed = unconfirmed_cuts(cuts, spec.allow_shorter_retention)
     ignored = observed.ignored & wanted.keys()
     withheld = withheld_keys(wanted, unconfirmed, of_class=observed.classed)
+    if observed.min_isr_problem is not None:
+        withheld |= {MIN_ISR}
     allowed = _without_keys(wanted, ignored | withheld)
     deferred = deferred_keys(allowed, observed.config, observed.locked)
     config = _without_keys(allowed, deferred)
     problem = (
         _cuts_problem(name, unconfirmed, observed)
+        or observed.min_isr_problem
         or _spec_problem(spec)
         or _ignored_problem(name, ignored, observed.config)
     )

@@ -6,13 +6,14 @@ from typing import Final
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.min_isr_changes import check_min_isr_changes
 from sluice.engine.topic.replication_factor import change_replica_counts, eligible_brokers
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.cluster.config.internal_topic_replicas import (
-    MIN_ISR,
     ReplicaCounts,
     is_fully_replicated,
     plan_fewer_replicas,
@@ -23,6 +24,7 @@ from sluice.plan.cluster.config.internal_topic_replicas import (
 )
 from sluice.plan.replicas.replica_surplus import is_internal_topic
 from sluice.plan.text import format_count, name_items
+from sluice.plan.topic.min_isr_changes import MIN_ISR
 
 _OWN_TOPICS: Final = (ledger.TOPIC, audit.TOPIC, group_snapshots.TOPIC, RECORD_TOPIC, OFFSET_MAP_TOPIC)
 """Sluice's topics that get more replicas. The probe places the replicas of its topic itself."""
@@ -105,6 +107,9 @@ class InternalTopics:
         # The minimum comes first, because otherwise the restart of one remaining broker would stop all writes.
         configs = await admin.describe_topic_configs({name: [MIN_ISR] for name in shrinking})
         if changes := plan_lower_min_insync(configs, wanted):
+            lowered = {name: config[MIN_ISR] for name, config in changes.items()}
+            for problem in (await check_min_isr_changes(cluster, admin, lowered)).values():
+                raise WaitingError(problem.reason, problem.message)
             await alter_all_topic_configs(admin, changes)
         for error in (await admin.reassign(moves)).values():
             if error is not None:

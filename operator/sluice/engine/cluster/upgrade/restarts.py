@@ -19,7 +19,6 @@ from sluice.manifests import names, revision
 from sluice.manifests.node import Node
 from sluice.manifests.pods import container_of
 from sluice.manifests.statefulset import files_of, revision_of
-from sluice.plan.cluster.config.internal_topic_replicas import MIN_ISR
 from sluice.plan.cluster.config.settings_in_effect import find_min_isr
 from sluice.plan.cluster.nodes.kafka_container_status import kafka_status, serving_since
 from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
@@ -33,6 +32,7 @@ from sluice.plan.cluster.restarts.restart_gate import RestartNode
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode
 from sluice.plan.kafka_types import ClusterDescription, QuorumDescription, TopicPartition
+from sluice.plan.topic.min_isr_changes import MIN_ISR
 
 _SETTLE: Final = timedelta(seconds=60)
 """Time for followers to catch up after a restart, before a rolling restart that waits for them is called blocked."""

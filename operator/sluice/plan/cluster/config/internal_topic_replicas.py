@@ -14,8 +14,8 @@ from sluice.plan.kafka_types import Broker, ConfigValue, PartitionDescription, T
 from sluice.plan.replicas.move_selection import Placements
 from sluice.plan.replicas.replica_surplus import KAFKA_TOPICS
 from sluice.plan.replicas.replication_factor import Placement, place_replicas
+from sluice.plan.topic.min_isr_changes import MIN_ISR
 
-MIN_ISR: Final = "min.insync.replicas"
 OWN_COPIES: Final = 3
 """Copies of a topic that Sluice creates for itself, if there are so many brokers."""
 

@@ -183,6 +183,15 @@ def report_kept_stop(cluster: str, name: str, stop: SickLeaderStop) -> Problem:
     )
 
 
+def describe_paused_stop(namespace: str, name: str, stop: SickLeaderStop) -> str:
+    """The message about a broker that is kept stopped in a paused cluster. ``name`` is its node's."""
+    return (
+        f"Sluice has kept {name} (broker {stop.broker}) stopped since {stop.at}, because it was a sick leader, and "
+        "doesn't start it during the pause, even if a partition or the quorum needs it. To start it, run "
+        f"`kubectl -n {namespace} scale statefulset {name} --replicas=1`"
+    )
+
+
 def record_stop(
     stops: Sequence[SickLeaderStop], step: StopSickLeader, pod_uid: str, generation: int, now: datetime
 ) -> list[SickLeaderStop]:

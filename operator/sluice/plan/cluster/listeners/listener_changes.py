@@ -1,63 +1,56 @@
-"""Admission warnings for changes of listeners that clients notice."""
+"""Admission of the changes of listeners that cut off clients, which need a confirmation."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterator, Sequence
+from typing import Final
 
-from sluice.api.body import spec_of
+from sluice.api.base import Model
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.listener import Listener, ListenerType
+from sluice.api.objects import ready_condition
 from sluice.api.reading import read_what_is_known
-from sluice.plan.cluster.listeners.listener_security import has_same_protection
 
-_SAFE_WAY: Final = (
-    "To avoid an outage, add a second listener with its own addresses, move the clients to it, and then remove the "
-    "old listener"
-)
+_SAFE_WAY: Final = "To avoid an outage, add a second listener with its own addresses, and move the clients to it first"
 
 
-def warn_of_listener_changes(body: Mapping[str, Any], old_body: Mapping[str, Any] | None) -> Iterator[str]:
-    """Warnings on the listeners that an update removes, or whose addresses or protection it changes."""
-    if old_body is None:
-        return
+def check_listener_changes(body: Body, old_body: Body | None) -> tuple[list[str], list[str]]:
+    """The refusals for unconfirmed changes of listeners, and the warnings for confirmations that are left over."""
     spec = read_what_is_known(MessagingClusterSpec, spec_of(body))
-    old_spec = read_what_is_known(MessagingClusterSpec, spec_of(old_body))
+    old_spec = read_what_is_known(MessagingClusterSpec, spec_of(old_body or body))
     if spec is None or old_spec is None or old_spec.external is not None:
-        return
-    listeners = {listener.name: listener for listener in spec.listeners}
-    for old in old_spec.listeners:
-        if old.name not in listeners:
-            yield _describe_removal(old, spec.listeners)
-            continue
-        new = listeners[old.name]
-        if not has_same_protection(old, new):
-            yield _describe_protection_change(old, new)
-        if fields := _list_address_changes(old, new):
-            yield (
-                f"changing {' and '.join(fields)} of listener {old.name} takes its present addresses away "
-                "immediately, so its clients can't reach a broker until that broker has restarted, and a rollback "
-                f"doesn't restore the addresses. {_SAFE_WAY}"
-            )
+        return [], []
+    status = status_of(old_body or {})
+    served = {entry["name"] for entry in status.get("listeners") or ()}
+    # `check` assumes that previous manifests are ready, without listing their listeners.
+    serves_all = "listeners" not in status and ready_condition(old_body or {}).get("status") == "True"
+    outages = {old.name: _describe_outage(old, spec.listeners, status) for old in old_spec.listeners}
+    # The previous confirmation counts too, so that a confirmed change can be reverted.
+    confirmed = {*spec.allow_listener_outage, *old_spec.allow_listener_outage}
+    refusals = [
+        f"{outage}. To confirm the change, add {name} to spec.allowListenerOutage"
+        for name, outage in outages.items()
+        if outage and name not in confirmed and (serves_all or name in served)
+    ]
+    warnings = [
+        f"spec.allowListenerOutage lets any later change cut off the clients of listener {listener.name}: remove the "
+        "entry when you no longer need it"
+        for listener in spec.listeners
+        if listener.name in spec.allow_listener_outage and not outages.get(listener.name)
+    ]
+    return refusals, warnings
 
 
-def _describe_protection_change(old: Listener, new: Listener) -> str:
-    if old.is_open and not new.is_open:
-        effect = "immediately denies all requests of its present clients"
-    else:
-        effect = "locks its present clients out of each broker when that broker restarts"
-    field = "tls" if old.authentication is new.authentication else "authentication"
-    return (
-        f"changing {field} of listener {old.name} {effect}, and clients with the new settings can't reach a broker "
-        f"until it has restarted. {_SAFE_WAY}"
-    )
+def _describe_outage(old: Listener, listeners: Sequence[Listener], status: Body) -> str | None:
+    """The effect on the clients of the listener ``old``, if there is one. ``listeners`` are those of the new spec."""
+    new = next((listener for listener in listeners if listener.name == old.name), None)
+    if new is None:
+        return _describe_removal(old, listeners)
+    if fields := [*_list_protection_changes(old, new), *_list_address_changes(old, new, status)]:
+        return f"changing {' and '.join(fields)} of listener {old.name} cuts off its present clients. {_SAFE_WAY}"
+    return None
 
 
 def _describe_removal(old: Listener, listeners: Sequence[Listener]) -> str:
-    """The warning about the removal of the listener ``old``. ``listeners`` are those of the new spec."""
-    if old.is_open:
-        return (
-            f"listener {old.name} is no longer in the spec, so it immediately denies all requests of its remaining "
-            "clients. A new listener can be used only after all brokers have restarted"
-        )
     for new in listeners:
         if new.port != old.port and _shares_address(old, new):
             return (
@@ -65,11 +58,10 @@ def _describe_removal(old: Listener, listeners: Sequence[Listener]) -> str:
                 "can't reach a broker until that broker has restarted, and a rollback doesn't restore the addresses. "
                 f"Set its port to {old.port}, or give it its own addresses"
             )
-    return (
-        f"listener {old.name} is no longer in the spec, so each broker stops serving it when it restarts. Its "
-        "remaining clients have to move to another listener, and Users with that name in spec.listener have to be "
-        "changed. A new listener can be used only after all brokers have restarted"
-    )
+    removal = f"listener {old.name} is no longer in the spec, which cuts off its remaining clients"
+    if [old] == MessagingClusterSpec.model_fields["listeners"].default:
+        return f"{removal}. To keep this default listener, add {{name: {old.name}, port: {old.port}}} to spec.listeners"
+    return f"{removal}. Move them to another listener first"
 
 
 def _shares_address(old: Listener, new: Listener) -> bool:
@@ -80,17 +72,39 @@ def _shares_address(old: Listener, new: Listener) -> bool:
     return bool(set(old.node_ports.values()) & set(new.node_ports.values()))
 
 
-def _list_address_changes(old: Listener, new: Listener) -> list[str]:
-    """The changed fields that Services and routes follow before brokers do."""
+def _list_protection_changes(old: Listener, new: Listener) -> Iterator[str]:
+    if old.authentication is not new.authentication:
+        yield "authentication"
+    if old.uses_tls != new.uses_tls:
+        yield "tls"
+    if old.oidc is not None and new.oidc is not None:
+        yield from _list_changed(old.oidc, new.oidc, "oidc.", "issuer", "audience", "subjectClaim")
+
+
+def _list_address_changes(old: Listener, new: Listener, status: Body) -> Iterator[str]:
+    if old.type in (ListenerType.CLUSTER_IP, ListenerType.LOAD_BALANCER) and old.port != new.port:
+        yield "port"  # the clients of other types use a node port or the Gateway's port
     if old.type is not new.type:
         # A Service of any type still has its name inside Kubernetes.
-        return [] if old.type is ListenerType.CLUSTER_IP else ["type"]
-    fields = []
-    if any(new.node_ports.get(key, port) != port for key, port in old.node_ports.items()):
-        fields.append("nodePorts")
+        if old.type is not ListenerType.CLUSTER_IP:
+            yield "type"
+        return
+    yield from _list_changed(old, new, "", "advertisedHost", "loadBalancerClass")
+    if any(new.node_ports.get(key, port) != port for key, port in _find_node_ports(old, status).items()):
+        yield "nodePorts"
     if old.tls_route is not None and new.tls_route is not None:
-        if old.tls_route.bootstrap_host != new.tls_route.bootstrap_host:
-            fields.append("tlsRoute.bootstrapHost")
-        if old.tls_route.broker_host != new.tls_route.broker_host:
-            fields.append("tlsRoute.brokerHost")
-    return fields
+        yield from _list_changed(old.tls_route, new.tls_route, "tlsRoute.", "bootstrapHost", "brokerHost", "port")
+
+
+def _find_node_ports(listener: Listener, status: Body) -> dict[str, int | None]:
+    """The node ports that are in use, by their keys in ``nodePorts``; None where Kubernetes has chosen a broker's."""
+    ports: dict[str, int | None] = {str(node["id"]): None for node in status.get("nodes") or ()}
+    for entry in status.get("listeners") or ():
+        if entry["name"] == listener.name:
+            ports["bootstrap"] = int(entry["bootstrapServers"].rpartition(":")[2])
+    return ports | listener.node_ports
+
+
+def _list_changed(old: Model, new: Model, prefix: str, *fields: str) -> list[str]:
+    before, after = old.manifest(), new.manifest()
+    return [f"{prefix}{field}" for field in fields if before.get(field) != after.get(field)]

@@ -32,7 +32,7 @@ class NodePlace:
 
     Attributes:
         machine: None while its pod has none.
-        rack: the rack or zone that Sluice keeps it in.
+        rack: the rack or zone that Sluice keeps it in, or that Kafka reports for it.
         zone_label: the label of machines that names their zone.
     """
 
@@ -188,8 +188,9 @@ def _warn_of_mixed_racks(pools: Sequence[NodePool]) -> Iterator[str]:
     without = [pool.name for pool in brokers if not _list_racks(pool)]
     if 0 < len(without) < len(brokers):
         yield (
-            f"{name_items('node pool', without, 'have')} neither zones nor rack, but other pools of brokers do. Kafka "
-            "treats all brokers without a rack as one rack, wherever they run: set zones on every pool of brokers"
+            f"{name_items('node pool', without, 'have')} neither zones nor rack, but other pools of brokers do. Before "
+            "Kubernetes 1.35, these brokers get no rack, and Kafka treats them as one rack, wherever they run: set "
+            "zones on every pool of brokers"
         )
 
 

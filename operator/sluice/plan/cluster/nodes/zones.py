@@ -13,6 +13,7 @@ from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.plan.cluster.nodes.desired_kafka_nodes import NodesToRun
 from sluice.plan.cluster.nodes.kubernetes_nodes import Machine, matches_term
+from sluice.plan.kafka_types import Broker
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_sentences, join_some, name_items
 
@@ -171,6 +172,21 @@ def _list_named_zones(terms: Sequence[Body], key: str) -> frozenset[str]:
             return _UNKNOWN
         zones |= set.intersection(*lists)
     return frozenset(zones)
+
+
+def warn_of_uneven_racks(nodes: Sequence[Node], leaving: Collection[int], brokers: Iterable[Broker]) -> Iterator[str]:
+    """A warning if brokers have taken their racks from their machines, and some racks have far fewer than others."""
+    staying = [node for node in nodes if node.is_broker and node.id not in leaving]
+    racks = {broker.id: broker.rack for broker in brokers}
+    if all(node.rack for node in staying) or not all(racks.get(node.id) for node in staying):
+        return
+    counts = Counter(str(racks[node.id]) for node in staying)
+    if max(counts.values()) - min(counts.values()) > 1:
+        spread = ", ".join(f"{count} in {zone}" for zone, count in sorted(counts.items()))
+        yield (
+            f"the brokers are spread unevenly ({spread}), and Kafka spreads each new partition over the zones, so "
+            "brokers in the smaller zones get more replicas: add a node pool with rack for these zones"
+        )
 
 
 def warn_of_uneven_pools(nodes: Sequence[Node], leaving: Collection[int]) -> Iterator[str]:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from sluice.api.body import spec_of, status_of
 from sluice.api.containers import OWN_CONTAINER
+from sluice.manifests.first_start import find_machine_spread
 from sluice.plan.cluster.nodes.kafka_container_status import is_serving, kafka_status, pod_condition
 from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.nodes.termination_message import (
@@ -78,7 +79,8 @@ def _explain_stuck_pod(pod: Mapping[str, Any]) -> str | None:
         return f"its pod has failed: {status.get('message') or status.get('reason') or 'no reason given'}"
     why = explain_unschedulable(pod)
     if why is not None:
-        return f"its pod can't be scheduled: {why}"
+        apart = " (a new node has to avoid the Kubernetes nodes of its peers)" if find_machine_spread(pod) else ""
+        return f"its pod can't be scheduled: {why}{apart}"
     return None
 
 

@@ -3,7 +3,7 @@
 import re
 from typing import Any, Final
 
-from sluice.plan.cluster.spec_conflicts import HEAP_UNITS
+from sluice.api.node_pool import HEAP_UNITS
 from sluice.plan.cluster.storage.volumes import quantity_bytes
 from sluice.plan.importing.strimzi_cluster.pod_templates import drop_empty
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport
