@@ -34,7 +34,8 @@ def _require_certificates(trial: Trial) -> None:
     listeners = trial.observer.body["spec"]["listeners"]
     changed = [one | {"authentication": "TLS"} if one["name"] == "password" else one for one in listeners]
     description = "a listener requires certificates instead of passwords"
-    apply_bad_change(trial, {"listeners": changed}, {"listeners": listeners}, description, pause_is_enough=True)
+    change = {"listeners": changed, "allowListenerOutage": ["password"]}
+    apply_bad_change(trial, change, {"listeners": listeners}, description, pause_is_enough=True)
 
 
 FURTHER_CHANGES: Final = (

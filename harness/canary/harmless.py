@@ -133,7 +133,8 @@ def _send_skewed_bursts(trial: Trial) -> None:
 
 def _remove_listeners(trial: Trial) -> None:
     def without(name: str) -> Body:
-        return {"listeners": [one for one in trial.observer.body["spec"]["listeners"] if one["name"] != name]}
+        others = [one for one in trial.observer.body["spec"]["listeners"] if one["name"] != name]
+        return {"listeners": others, "allowListenerOutage": [name]}
 
     (old,) = trial.start(Task("Java", "produce", ("shop",), trial.topic, listener=_LISTENER_IN_USE))
     _upgrade(trial, without("tls"), "a listener without clients is removed")

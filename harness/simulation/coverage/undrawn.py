@@ -16,6 +16,10 @@ UNDRAWN = {
     "MessagingCluster.deletionProtection": "The theme `operations` checks it, but the measure can't show that:"
     " the operator reads it from the stored object, and only a parsed spec is misread."
     " tests/unit/simulation/test_cluster_deletion.py has it as well.",
+    "MessagingCluster.allowListenerOutage": "Only the webhook reads it, from the unparsed request. The themes `open`,"
+    " `endpoints` and `production` set it, and tests/unit/simulation/test_listener_changes.py has the refusal.",
+    "MessagingCluster.failover.allowMinInSyncReplicas": "It takes away the eligible replicas on which the remedies of"
+    " the theme `sickness` rely. tests/unit/simulation/test_sick_leader_settings.py has both outcomes.",
     "Archive.clusterRef.namespace": "Its only valid value is its default. tests/unit/handlers/test_archives.py has the"
     " refusal of others.",
     "DeletedTopic.clusterRef.namespace": "In the DeletedTopic that Sluice acts on, it equals its default. It only marks"

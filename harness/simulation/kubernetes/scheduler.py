@@ -36,11 +36,14 @@ def choose_machine(server, pod, random):
     fitting = [one for one in fitting if not any(count_near(term, one) for term in apart.get(_REQUIRED, ()))]
     constraints = spec.get("topologySpreadConstraints", ())
     for term in (one for one in constraints if one["whenUnsatisfiable"] == "DoNotSchedule"):
-        fewest = min((count_near(term, one) for one in selected), default=0)
+        # Volumes play no part here, so a machine that the pod can't use may be the one with the fewest peers.
+        domains = filter(_takes_pods, selected) if term.get("nodeTaintsPolicy") == "Honor" else selected
+        fewest = min((count_near(term, one) for one in domains), default=0)
         fitting = [one for one in fitting if count_near(term, one) + 1 - fewest <= term["maxSkew"]]
     if not fitting:
         return None
-    crowding = [sum(count_near(term, one) for term in constraints) for one in fitting]
+    wishes = [one for one in constraints if one["whenUnsatisfiable"] == "ScheduleAnyway"]
+    crowding = [sum(count_near(term, one) for term in wishes) for one in fitting]
     preferred = apart.get(_PREFERRED, ())
     aversion = [sum(t["weight"] * count_near(t["podAffinityTerm"], one) for t in preferred) for one in fitting]
     # The default profile gives both scores the same weight.

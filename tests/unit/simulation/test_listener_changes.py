@@ -31,12 +31,23 @@ def await_rollback(simulation):
     )
 
 
+def test_a_first_list_of_listeners_does_not_silently_replace_the_default_listener():
+    scram = {"name": "scram", "port": 9094, "authentication": "SCRAM-SHA-512"}
+    with story("production", SEED) as simulation:
+        assert simulation.edit(CLUSTER, {"listeners": None})
+
+        is_accepted = simulation.edit(CLUSTER, {"listeners": [scram]})
+
+        assert not is_accepted
+        assert "To keep this default listener, add {name: tls, port: 9093}" in simulation.notices[-1].text
+        assert simulation.edit(CLUSTER, {"listeners": [{"name": "tls", "port": 9093}]})
+
+
 def test_a_renamed_listener_keeps_its_clients_through_a_rollback_and_hands_them_over_in_the_end():
     with story("production", SEED) as simulation:
         old = simulation.listeners.list_published()
         early = create_user(simulation, "early")
         simulation.listeners.replace_listener(changes_port=True, is_broken=True, restarted=0)
-        assert [one for one in simulation.notices if "listener tls is no longer in the spec" in one.text]
         await_rollback(simulation)
         assert simulation.listeners.list_published() == old
         late = create_user(simulation, "late")
@@ -76,7 +87,8 @@ def test_a_rollback_would_find_the_routes_and_the_trusted_root_of_a_renamed_list
 
         renamed = {"name": "renamed", **route_to(prefix)}
         soak = {"canary": {"soakSeconds": 86400}, "soakSeconds": 86400}
-        assert simulation.apply(*CLUSTER, cluster.spec | {"listeners": [renamed], "upgrade": soak})
+        change = {"listeners": [renamed], "allowListenerOutage": ["tls"], "upgrade": soak}
+        assert simulation.apply(*CLUSTER, cluster.spec | change)
         cluster.listeners = {}
         simulation.renewals.note_change(original)
         simulation.wait(30)

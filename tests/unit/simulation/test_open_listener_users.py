@@ -56,7 +56,7 @@ def test_a_listener_opens_with_its_user_shows_its_client_and_closes_when_it_is_r
         simulation.wait(900)
         assert simulation.get(CLUSTER)["metadata"]["resourceVersion"] == version
 
-        simulation.edit(CLUSTER, {"listeners": [TLS]})
+        simulation.edit(CLUSTER, {"listeners": [TLS], "allowListenerOutage": ["plain"]})
         simulation.wait(2)
         assert simulation.kafka.find_listener_user("plain") is None
         wait_until(simulation, lambda: not read_listener(simulation))

@@ -119,6 +119,9 @@ class PublishedCluster(Subject):
         self.listeners = listeners
         self.spec = _SPEC | fields | {"keys": keys, "networkPolicy": network_policy}
         self.spec["listeners"] = [listener.fields for listener in listeners.values()]
+        stored = simulation.get(CLUSTER)["spec"]["listeners"] if simulation.get(CLUSTER) else ()
+        if replaced := [one["name"] for one in stored if previous.get(one["name"]) != listeners.get(one["name"])]:
+            self.spec["allowListenerOutage"] = replaced
         if simulation.apply(*CLUSTER, self.spec) is None:
             simulation.violate("a valid change is accepted", simulation.notices[-1].text)
         simulation.renewals.note_change(previous)

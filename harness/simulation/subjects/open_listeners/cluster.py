@@ -240,7 +240,8 @@ class OpenCluster(OwnCluster):
         was_there = any(one["name"] == name and is_open(one) for one in self.stored["listeners"])
         listeners = {one["name"]: one for one in self.declared_listeners} | {name: listener}
         has_webhook = simulation.kubernetes.webhooks is not None and simulation.operator.writes_left is None
-        is_accepted = simulation.edit(CLUSTER, {"listeners": [one for one in listeners.values() if one]})
+        changes = {"listeners": [one for one in listeners.values() if one], "allowListenerOutage": [name]}
+        is_accepted = simulation.edit(CLUSTER, changes)
         is_new_and_open = listener is not None and is_open(listener) and not was_there
         if is_accepted and is_new_and_open and has_webhook and not self.allows_open_listeners:
             simulation.violate("the chart can forbid open listeners", f"listener {name} was accepted")

@@ -348,6 +348,7 @@ class Verdicts(Subject):
         self.begin_episode(death)
         for client in {None: (), PRODUCERS: clients.producers, CONSUMERS: clients.consumers}[users]:
             client.listener = "OLD"
+        cluster.fields["allowListenerOutage"] = ["old"]
         self.start(None)
         self.require_verdict(PAUSED if users else PASSED)
         if users:

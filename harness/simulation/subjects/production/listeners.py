@@ -38,7 +38,8 @@ class Listeners(Subject):
         self.set_listener(old | {"name": f"tls{self._renames}", "port": port}, is_broken, restarted)
 
     def set_listener(self, listener, is_broken=False, restarted=15):
-        self._cluster.fields["listeners"] = [listener]
+        [old] = self._cluster.fields["listeners"]
+        self._cluster.fields |= {"listeners": [listener], "allowListenerOutage": [old["name"]]}
         changes = self.simulation.changes
         changes.change_static_setting(restarted=0 if is_broken else restarted, then=0)
         if is_broken:

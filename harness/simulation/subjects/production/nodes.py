@@ -15,7 +15,13 @@ from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.own_cluster.nodes import parse_id
 from harness.simulation.subjects.production import pod_status
 from harness.simulation.subjects.production.layout import BROKEN_OPTION
-from harness.simulation.subjects.production.machines import Machines, find_claim_name
+from harness.simulation.subjects.production.machines import (
+    ZONE_KEY,
+    Machines,
+    find_claim_name,
+    find_zone,
+    read_machine_rack,
+)
 from harness.simulation.subjects.production.pod_status import State
 from harness.simulation.subjects.production.volume_driver import VolumeDriver
 from harness.simulation.subjects.users.credentials import read_secret
@@ -208,6 +214,8 @@ class ProductionNodes:
         name = machine["metadata"]["name"]
         self.driver.mount(self.machines.bind(find_claim_name(pod), name))
         pod = pod | {"spec": pod["spec"] | {"nodeName": name}, "status": {"phase": "Pending"}}
+        if self.machines.copies_zone_to_pods:
+            pod["metadata"] = pod["metadata"] | {"labels": pod["metadata"]["labels"] | {ZONE_KEY: find_zone(name)}}
         process = self.processes[node] = NodeProcess(node, pod, name, readiness_changed=self._now())
         self._server.put(pod)
         if name in self.machines.lost:  # the scheduler doesn't know that yet
@@ -306,7 +314,8 @@ class ProductionNodes:
         is_new = node not in kafka.brokers
         address = {"host": process.host, "port": _REPLICATION_PORT}
         size = self.driver.measure_file_system(claim)
-        kafka.start_broker(node, **address, rack=properties.get("broker.rack"), disk_bytes=size)
+        rack = properties.get("broker.rack") or read_machine_rack(process.pod)
+        kafka.start_broker(node, **address, rack=rack, disk_bytes=size)
         kafka.boot_broker_settings(node, properties, new_disk=is_new)
         kafka.brokers[node].other_bytes = 0  # retention has made room
         if seconds := self._draw_catch_up_seconds(process):

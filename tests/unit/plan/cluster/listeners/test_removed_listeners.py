@@ -6,7 +6,6 @@ from sluice.api.cluster import ListenerStatus
 from sluice.api.listener import Listener
 from sluice.manifests import labels
 from sluice.plan.cluster.listeners.addresses import Addresses
-from sluice.plan.cluster.listeners.listener_changes import warn_of_listener_changes
 from sluice.plan.cluster.listeners.removed_listeners import (
     RemovedListener,
     has_address,
@@ -46,32 +45,6 @@ def test_after_a_rollback_the_status_lists_the_old_listener_in_place_of_the_new_
         advertised={}, bootstrap={"new": "new:1"}, hosts={}, removed=frozenset({"old"}), abandoned=frozenset({"new"})
     )
     assert list_listener_statuses([Listener(name="new", port=9093)], before, addresses, served=()) == [before[1]]
-
-
-def list_warnings(old, new):
-    pool = {"name": "a", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
-    body, old_body = ({"spec": {"nodePools": [pool], "listeners": [listener]}} for listener in (new, old))
-    return list(warn_of_listener_changes(body, old_body))
-
-
-@pytest.mark.parametrize(
-    ("old", "new", "warning"),
-    [
-        (INSIDE, INSIDE | {"name": "new"}, "listener old is no longer in the spec"),
-        (NODE_PORTS, NODE_PORTS | {"name": "new", "port": 9094}, "Set its port to 9093"),
-        (NODE_PORTS, INSIDE, "changing type of listener old"),
-        (NODE_PORTS, NODE_PORTS | {"nodePorts": {"0": 30200}}, "changing nodePorts"),
-        (ROUTED, ROUTED | {"tlsRoute": ROUTE | {"bootstrapHost": "b.example.com"}}, "tlsRoute.bootstrapHost"),
-    ],
-)
-def test_admission_warns_where_clients_lose_an_address(old, new, warning):
-    [found] = list_warnings(old, new)
-    assert warning in found
-
-
-def test_admission_is_silent_where_the_old_addresses_keep_working():
-    assert not list_warnings(INSIDE, INSIDE | {"port": 9094})
-    assert not list_warnings(NODE_PORTS, NODE_PORTS | {"nodePorts": {"0": 30100, "1": 30101}})
 
 
 @pytest.mark.parametrize(

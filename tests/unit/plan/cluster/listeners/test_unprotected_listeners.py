@@ -231,19 +231,6 @@ def test_a_cluster_without_a_listener_for_workers_gets_one_warning():
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "words"),
-    [
-        (PASSWORD, [PASSWORD | {"tls": True}], "changing tls of listener password locks its present clients out"),
-        (PLAIN, [PASSWORD | {"name": "plain"}], "changing authentication of listener plain immediately denies"),
-        (PLAIN, [], "listener plain is no longer in the spec, so it immediately denies"),
-    ],
-)
-def test_a_change_of_protection_gets_a_warning(old, new, words):
-    _, (warning,) = review([TLS, *new], [TLS, old])
-    assert words in warning
-
-
-@pytest.mark.parametrize(
     ("fields", "remedy"),
     [
         ({"authentication": "none"}, "authentication can't be none: set authentication: None"),
