@@ -5,7 +5,8 @@ Where the whole Kubernetes is removed, nobody asks for the mark. In that of a ku
 
 import json
 import subprocess
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,6 +19,8 @@ MAKER: Final = "demo"
 _OURS: Final = (f"{LABEL}={MAKER}", "sluice-e2e=true")
 """Labels of the namespaces that are ours, the scenarios' own included."""
 _GROUP: Final = ".sluice.dev"
+RETAINS_VOLUMES: Final = "contains retained volumes"
+"""A part of the message with which Sluice's admission policy keeps a namespace."""
 
 Kubectl = Callable[..., str]
 """Runs kubectl with arguments (and ``stdin``), returns its output, raises if it fails."""
@@ -59,7 +62,7 @@ def remove(kubectl: Kubectl, helm: Path, kubeconfig: Path) -> None:
     """
     ours = {name for label in _OURS for name in _names(kubectl("get", "namespaces", "-l", label, "-o", "name"))}
     if guests := sorted(ours - {SYSTEM_NAMESPACE}):
-        kubectl("delete", "namespace", *guests, "--ignore-not-found", "--timeout=180s", timeout=200)
+        delete_namespaces(kubectl, guests, "--timeout=180s", timeout=200)
     if SYSTEM_NAMESPACE not in ours:
         return
     crds = _crds(kubectl)
@@ -72,6 +75,22 @@ def remove(kubectl: Kubectl, helm: Path, kubeconfig: Path) -> None:
     if crds:
         kubectl("delete", "crd", *crds, "--ignore-not-found", "--timeout=60s", timeout=80)
     kubectl("delete", "namespace", SYSTEM_NAMESPACE, "--ignore-not-found", "--timeout=120s", timeout=140)
+
+
+def delete_namespaces(kubectl: Kubectl, names: Sequence[str], *options: str, timeout: float) -> None:
+    """Delete namespaces with the volumes of their Kafka clusters, which Sluice protects until they are deleted."""
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            kubectl("delete", "namespace", *names, "--ignore-not-found", *options, timeout=timeout)
+        except Exception as error:
+            if RETAINS_VOLUMES not in str(error) or time.monotonic() > deadline:
+                raise
+        else:
+            return
+        for name in names:
+            kubectl("delete", "pvc", f"--namespace={name}", "--selector=sluice.dev/cluster", "--wait=false")
+        time.sleep(0.5)  # there is nothing to watch: the API server compiles policies once a second
 
 
 def _uninstall(helm: Path, kubeconfig: Path) -> None:

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import yaml
 
+from harness.local_kubernetes.marks import delete_namespaces
 from harness.waiting import PATIENCE
 
 Body = dict[str, Any]
@@ -124,8 +125,12 @@ class Kubectl:
     def delete(
         self, kind: str, *names: str, wait: bool = True, timeout: float = PATIENCE, options: Sequence[str] = ()
     ) -> None:
-        """Delete objects; absent ones are fine."""
-        self.run("delete", kind, *names, "--ignore-not-found", f"--wait={str(wait).lower()}", *options, timeout=timeout)
+        """Delete objects; absent ones are fine. A namespace is deleted even if it contains retained volumes."""
+        flags = [f"--wait={str(wait).lower()}", *options]
+        if kind == "namespace":
+            delete_namespaces(self.run, names, *flags, timeout=timeout)
+        else:
+            self.run("delete", kind, *names, "--ignore-not-found", *flags, timeout=timeout)
 
     def raw(self, path: str, timeout: float = PATIENCE) -> str:
         """GET of a path of the API server, such as a pod's port behind its proxy."""

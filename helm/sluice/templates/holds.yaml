@@ -1,6 +1,6 @@
-# With this binding, the API server rejects the deletion of objects that contain held topics, even while no operator is
-# running. The operator writes the policy with this name while a hold exists. Without the policy, the binding has no
-# effect.
+# With this binding, the API server rejects the deletion of held or protected clusters, and of namespaces with retained
+# volumes, even while no operator is running. The operator lists them in the policy with this name. Without the policy,
+# the binding has no effect.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -14,7 +14,7 @@ rules:
     resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
     resourceNames: [{{ include "sluice.clusterName" . }}]
     verbs: [get, patch]
-  # The operator writes the policy that lists the objects that can't be deleted while topics are held. It uses
+  # The operator writes the policy that lists the objects that can't be deleted, such as held clusters. It uses
   # server-side apply, whose requests include the name, so resourceNames also restricts the creation.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicies]

@@ -18,6 +18,7 @@ from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
 from sluice.plan.admission.review import build_view, find_cluster_key, review_spec, warn_of_cluster_deletion
 from sluice.plan.admission_verdict import AdmissionVerdict
+from sluice.plan.hold.deletion_guard import POLICY
 from sluice.plan.standby.started import reports_standby
 
 _OWNERS: Final = {CLUSTER if kind == "MessagingCluster" else owner_label(kind): kind for kind in KINDS}
@@ -83,6 +84,8 @@ class Dispatcher:
                     if is_read_by_users(name, metadata["name"]):
                         self._wake(self._index.of_cluster(key, "User"))
                 self._workers.enqueue(key, _SETTLE)
+        if event["object"].get("kind") == "PersistentVolumeClaim":
+            self._workers.enqueue(POLICY, _SETTLE)
         await self._workers.wait_for_room()
 
     def review(self, body: Body, old: Body | None, *, dry_run: bool = False) -> AdmissionVerdict:

@@ -1,4 +1,4 @@
-"""The ValidatingAdmissionPolicy that refuses to delete clusters and namespaces with held topics.
+"""The ValidatingAdmissionPolicy that refuses to delete held or protected clusters and namespaces.
 
 The policy names them itself, and takes no parameters: once a binding with a ConfigMap as its parameter was deleted,
 an API server sees no change of any such ConfigMap until it restarts (kubernetes/kubernetes#130887).

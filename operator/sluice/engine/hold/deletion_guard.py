@@ -10,17 +10,20 @@ from sluice.api.body import MutableBody
 from sluice.api.objects import key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
 from sluice.engine.runtime.reconciler import Context
-from sluice.kube.errors import KubeError
+from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.kube.namespaces import find_namespace_problem
+from sluice.manifests import labels
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
-from sluice.plan.hold.deletion_guard import find_hold_protected, find_protected
+from sluice.plan.hold.deletion_guard import find_hold_protected, find_protected, find_retaining
 from sluice.plan.hold.release import find_hold_end
 from sluice.plan.read_only import says_read_only
 
 _SUFFIX: Final = "-held"
+_OF_NODES: Final = {labels.MANAGED_BY: "sluice", labels.CLUSTER: "*"}
 
 
 class DeletionPolicyGuard:
-    """Maintains the admission policy that forbids deleting held or protected clusters and their namespaces."""
+    """Maintains the admission policy that forbids deleting held or protected clusters and namespaces."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -42,11 +45,26 @@ class DeletionPolicyGuard:
         kube = self._context.kube
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
+            claims = await self._list_claims()
+            clusters = self._context.index.list("MessagingCluster")
             holds = (body for body in self._context.index.list("RetentionHold") if not self._is_stuck(body))
-            if messages := find_protected(self._context.index.list("MessagingCluster")) | find_hold_protected(holds):
+            if messages := find_retaining(claims, clusters) | find_protected(clusters) | find_hold_protected(holds):
                 await kube.ensure(hold_policy(name, messages))
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)
+
+    async def _list_claims(self) -> list[MutableBody]:
+        """The claims of Kafka nodes in all watched namespaces, including those whose MessagingCluster is gone."""
+        kube = self._context.kube
+        claims: list[MutableBody] = []
+        for namespace in self._context.settings.watch_namespaces or (None,):
+            try:
+                claims += await kube.list("v1", "PersistentVolumeClaim", namespace, _OF_NODES)
+            except ForbiddenError:
+                # A watched namespace is deleted together with the operator's Role in it.
+                if namespace is None or await find_namespace_problem(kube, namespace) is None:
+                    raise
+        return claims
 
     def _is_stuck(self, body: MutableBody) -> bool:
         """Whether a hold is over, and still has its topics only because its cluster is read-only or gone."""

@@ -27,7 +27,7 @@ from sluice.kafka.errors import BrokerStartingError, KafkaRefusedError, KafkaUnr
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.observability.logs import reconcile_id
 from sluice.plan.group.deleted_group import list_sweep_keys
-from sluice.plan.hold.deletion_guard import POLICY, protection_of
+from sluice.plan.hold.deletion_guard import POLICY
 
 _LOG = logging.getLogger(__name__)
 
@@ -105,8 +105,7 @@ class ReconcileLoop:
         """Schedule a reconciliation of every cached object within ``spread`` seconds; a lane's keys stay together."""
         if self._leads:
             keys = [key for kind in self._reconcilers for key in self.context.index.keys(kind)]
-            if any(protection_of(body) is not None for body in self.context.index.list("MessagingCluster")):
-                keys.append(POLICY)
+            self.enqueue(POLICY)  # volumes are protected even if no object of Sluice's is left
             keys += list_sweep_keys(self.context.index.list("MessagingCluster"))
             begun = asyncio.get_running_loop().time()
             due_at: Mapping[Lane, float] = defaultdict(lambda: begun + self._chance.uniform(0.0, spread))
