@@ -4,12 +4,14 @@
 the images; the operator is installed from ``helm/sluice``, as anybody would install it.
 """
 
+import asyncio
 import json
 import os
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
@@ -22,8 +24,11 @@ from harness.local_kubernetes import marks
 from harness.local_kubernetes.embedded import binaries
 from harness.local_kubernetes.provider import choose
 from harness.local_kubernetes.state import kubeconfig_path
-from harness.scenarios.kubectl import SCRIPTS, Kubectl, KubectlError, WaitTimeoutError
+from harness.scenarios.kubectl import SCRIPTS, Kubectl, WaitTimeoutError
 from harness.waiting import PATIENCE
+from sluice.kube.client import Kube
+from sluice.kube.errors import KubeError
+from sluice.kube.port_forward import fetch_pod_page
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
 ROOT: Final = Path(__file__).resolve().parents[2]
@@ -213,10 +218,10 @@ class Environment:
         """Sum of a metric's series that have these labels, over the operator's pods; None if there are none."""
         found: list[float] = []
         for pod in self.operators():
-            path = f"/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods/{pod}:{METRICS_PORT}/proxy/metrics"
             try:
-                text = self.kubectl.raw(path)
-            except KubectlError:
+                with ThreadPoolExecutor(1) as thread:  # the caller's thread may already run an event loop
+                    text = thread.submit(asyncio.run, self._fetch_metrics(pod)).result()
+            except KubeError:
                 continue  # a pod that is going, or isn't up yet, counts nothing
             for family in text_string_to_metric_families(text):
                 found += [
@@ -242,6 +247,13 @@ class Environment:
             if time.monotonic() > deadline:
                 raise WaitTimeoutError(f"metric {name}{dict(labels)} after {timeout:.0f} s: {value}")
             time.sleep(1)  # metrics can't be watched
+
+    async def _fetch_metrics(self, pod: str) -> str:
+        kube = await Kube.connect(kubeconfig=str(self.kubectl.kubeconfig))
+        try:
+            return await fetch_pod_page(kube, SYSTEM_NAMESPACE, pod, METRICS_PORT, "/metrics")
+        finally:
+            await kube.close()
 
     def _helm(self, *arguments: str, stdin: str | None = None) -> None:
         command = [str(self.helm), f"--kubeconfig={self.kubectl.kubeconfig}", f"--namespace={SYSTEM_NAMESPACE}"]

@@ -166,8 +166,11 @@ networkPolicy:
   # Whether to create a NetworkPolicy that blocks all connections to the operator, except to its webhook and its
   # metrics. Outgoing connections aren't restricted, because brokers, the API server and external clusters can have any
   # address.
-  enabled: false
-  # NetworkPolicyPeers that may read the operator's metrics. If the list is empty, everyone may.
+  enabled: true
+  # NetworkPolicyPeers that may read the metrics of the operator and of all Kafka nodes, which contain every tenant's
+  # names. List your Prometheus, as in [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}].
+  # A peer with only a podSelector selects pods in the operator's namespace. The list is required if you enable a monitor
+  # or set metrics.annotations. It applies to Kafka nodes even if `enabled` is false.
   metricsPeers: []
   # Additional NetworkPolicyPeers that get the same access to Kafka as the operator's pods. Sluice adds them to the
   # NetworkPolicy of each MessagingCluster, even if `enabled` is false. If you use hostNetwork, list the addresses that

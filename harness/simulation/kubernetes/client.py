@@ -5,6 +5,7 @@ from urllib.parse import parse_qsl, unquote
 import orjson
 
 from sluice.kube import client
+from sluice.kube.errors import UnavailableError
 
 _AS_JSON_DOES = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATETIME | orjson.OPT_PASSTHROUGH_DATACLASS
 
@@ -15,9 +16,15 @@ def make_client(server, user, **options):
     # The real ones load the system's certificates.
     client.KubeConnections = lambda _, **_options: _MemoryConnections(server, user)
     try:
-        return client.Kube(_NoConfiguration(), **options)
+        kube = client.Kube(_NoConfiguration(), **options)
     finally:
         client.KubeConnections = real
+    kube.open_websocket = _refuse_websocket
+    return kube
+
+
+def _refuse_websocket(path, protocol):
+    raise UnavailableError(503, "ServiceUnavailable", "the double forwards no ports")
 
 
 class _NoConfiguration:

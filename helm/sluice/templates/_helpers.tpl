@@ -28,7 +28,7 @@
 {{- printf "%s-operator" (include "sluice.fullname" .) -}}
 {{- end -}}
 
-{{/* The admission policy in which the operator lists the objects that can't be deleted while topics are held. */}}
+{{/* The admission policy in which the operator lists the objects that can't be deleted. */}}
 {{- define "sluice.holdsName" -}}
 {{- printf "%s-held" (include "sluice.clusterName" .) -}}
 {{- end -}}
@@ -137,6 +137,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- include "sluice.checkWorkerResources" (.Values.replays.resources | default dict) -}}
 {{- if eq (int .Values.metrics.port) (int .Values.webhook.port) -}}
 {{- fail "metrics.port and webhook.port are the same: set two different ports" -}}
+{{- end -}}
+{{- $scraping := dict "serviceMonitor.enabled" (.Values.metrics.serviceMonitor).enabled "podMonitor.enabled" (.Values.metrics.podMonitor).enabled "annotations" .Values.metrics.annotations -}}
+{{- range $name, $value := $scraping -}}
+{{- if and $value (not $.Values.networkPolicy.metricsPeers) -}}
+{{- fail (printf "metrics.%s is set, but Sluice's NetworkPolicies admit only networkPolicy.metricsPeers to the metrics, and that list is empty: add your Prometheus, as in [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]" $name) -}}
+{{- end -}}
 {{- end -}}
 {{- range $own := include "sluice.environment" . | fromYamlArray -}}
 {{- range $.Values.extraEnv -}}

@@ -126,6 +126,10 @@ spec:
                   name: {{ . | quote }}
                   key: headers
             {{- end }}
+            {{- with .Values.networkPolicy.metricsPeers }}
+            - name: SLUICE_METRICS_PEERS
+              value: {{ toJson . | quote }}
+            {{- end }}
             {{- with .Values.networkPolicy.operatorPeers }}
             - name: SLUICE_OPERATOR_PEERS
               value: {{ toJson . | quote }}

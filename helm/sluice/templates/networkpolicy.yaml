@@ -16,12 +16,12 @@ spec:
   ingress:
     # The webhook's port is open to everyone, because the API server's addresses differ between Kubernetes clusters.
     - ports:
-        - port: webhook
-    # This port serves the kubelet's health checks, and the metrics for Prometheus.
+        - port: {{ int .Values.webhook.port }}
+    {{- /* No rule is needed for the kubelet's probes, because a pod's own Kubernetes node can always reach it. */}}
+    {{- with .Values.networkPolicy.metricsPeers }}
     - ports:
-        - port: metrics
-      {{- with .Values.networkPolicy.metricsPeers }}
+        - port: {{ int $.Values.metrics.port }}
       from:
         {{- toYaml . | nindent 8 }}
-      {{- end }}
+    {{- end }}
 {{- end }}

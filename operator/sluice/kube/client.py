@@ -355,12 +355,6 @@ class Kube:
         }
         return await self._text("Pod", f"{path_of('v1', 'Pod', namespace, pod)}/log", query)
 
-    async def fetch_pod_page(
-        self, namespace: str, pod: str, port: int, page: str, query: Sequence[tuple[str, str]] = ()
-    ) -> str:
-        """A page that a pod serves over HTTP, by way of the API server."""
-        return await self._text("Pod", f"{path_of('v1', 'Pod', namespace, f'{pod}:{port}')}/proxy/{quote(page)}", query)
-
     @asynccontextmanager
     async def open_websocket(self, path: str, protocol: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
         """A WebSocket to a path of the API server. It is outside of the pool, where it would hold up requests."""

@@ -3,16 +3,20 @@
 import asyncio
 import socket
 from contextlib import AsyncExitStack, suppress
+from http.client import HTTPConnection, HTTPException
 from typing import Final
 
 import aiohttp
 
 from sluice.kube.client import Kube, path_of
+from sluice.kube.errors import UnavailableError
 
 _PROTOCOL: Final = "v4.channel.k8s.io"
 """Each message begins with its channel. The first of a channel has only the port's number."""
 _DATA, _ERROR = 0, 1
 _CHUNK: Final = 256 * 1024
+_PAGE_LIMIT: Final = 64 * 1024 * 1024
+_PAGE_SECONDS: Final = 20.0
 
 
 async def forward_port(kube: Kube, namespace: str, pod: str, port: int) -> tuple[socket.socket, asyncio.Task[str]]:
@@ -42,6 +46,36 @@ async def forward_port(kube: Kube, namespace: str, pod: str, port: int) -> tuple
         caller_end.close()
         raise
     return caller_end, task
+
+
+async def fetch_pod_page(kube: Kube, namespace: str, pod: str, port: int, target: str) -> str:
+    """A page that a pod serves over HTTP. NetworkPolicies block the API server's proxy, but not a port-forward.
+
+    Raises:
+        KubeError: the API server refuses, or the pod doesn't return the complete page.
+    """
+    sock, tunnel = await forward_port(kube, namespace, pod, port)
+    with sock:
+        try:
+            return await asyncio.to_thread(_get_page, sock, target)
+        except (OSError, HTTPException) as error:
+            why = tunnel.result() if tunnel.done() else ""
+            raise UnavailableError(0, "", f"port {port} of pod {pod} returned no page: {why or error}") from error
+        finally:
+            tunnel.cancel()
+            await asyncio.wait([tunnel])
+
+
+def _get_page(sock: socket.socket, target: str) -> str:
+    sock.settimeout(_PAGE_SECONDS)
+    connection = HTTPConnection("localhost")
+    connection.sock = sock
+    connection.request("GET", target)
+    with connection.getresponse() as response:
+        page = response.read(_PAGE_LIMIT)
+        if response.status != 200 or response.length or len(page) == _PAGE_LIMIT:
+            raise HTTPException(f"the response with status {response.status} is an error, incomplete or too large")
+    return page.decode(errors="replace")
 
 
 async def _carry(stack: AsyncExitStack, stream: aiohttp.ClientWebSocketResponse, sock: socket.socket) -> str:

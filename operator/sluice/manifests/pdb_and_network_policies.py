@@ -69,13 +69,14 @@ def network_policy(
     allowed_namespaces: Sequence[str],
     owner: Mapping[str, Any],
     operator_peers: Sequence[NetworkPolicyPeer] = (),
+    metrics_peers: Sequence[NetworkPolicyPeer] = (),
     separate_rules: Mapping[int, PortRule] | None = None,
     kept_rules: Mapping[int, MutableBody] | None = None,
 ) -> MutableBody:
     """Build the NetworkPolicy that controls who may connect to a cluster's Kafka nodes.
 
-    Only Kafka nodes and the operator may use the internal ports, and everybody may use the metrics port.
-    ``operator_peers`` count as the operator, because no selector finds pods on the host's network.
+    Only Kafka nodes and the operator may use the internal ports, and only the operator and ``metrics_peers`` the
+    metrics port. ``operator_peers`` count as the operator, because no selector finds pods on the host's network.
 
     The ``client_ports`` are open to ``client_peers``, or to everybody if that is empty. Sluice's own pods may always
     use them, including replay workers in ``allowed_namespaces``, where ``*`` means all namespaces.
@@ -84,10 +85,10 @@ def network_policy(
     the rules of the stored policy.
     """
     nodes = {"podSelector": {"matchLabels": labels.nodes_selector(cluster)}}
-    operator = {
-        "namespaceSelector": {"matchLabels": {_NAMESPACE: operator_namespace}},
-        "podSelector": {"matchLabels": labels.operator_selector()},
-    }
+    beside_operator: MutableBody = {"namespaceSelector": {"matchLabels": {_NAMESPACE: operator_namespace}}}
+    operator = beside_operator | {"podSelector": {"matchLabels": labels.operator_selector()}}
+    # As in the chart's policy, a peer without a namespaceSelector means pods in the operator's namespace.
+    scrapers = [peer.given() if peer.ip_block else beside_operator | peer.given() for peer in metrics_peers]
     operators = [operator, *(peer.given() for peer in operator_peers)]
     nodes_and_operator = [nodes, *operators]
     own_pods: dict[OwnPods, Sequence[Mapping[str, Any]]] = {
@@ -121,7 +122,7 @@ def network_policy(
                     "from": nodes_and_operator,
                 },
                 *shared,
-                {"ports": [_port(names.METRICS_PORT)]},
+                {"ports": [_port(names.METRICS_PORT)], "from": [*operators, *scrapers]},
                 *(separate[port] for port in sorted(separate)),
             ],
         },

@@ -70,10 +70,11 @@ def find_wrong_access(server, pod, ports, fields, clients):
     """A visitor that reaches a port of the pod though it shouldn't, or the other way round; None if there is none."""
     visitors = _list_visitors(pod)
     wanted = dict.fromkeys(ports, clients) | dict.fromkeys(_INTERNAL_PORTS, ("operator", "node"))
-    for port in (*wanted, _METRICS_PORT):
+    wanted[_METRICS_PORT] = ("operator",)
+    for port, welcome in wanted.items():
         admitted = list_admitted(server, pod, port)
         for name in visitors:
-            if (name in admitted) != (name in wanted.get(port, visitors) or fields.get("enabled") is False):
+            if (name in admitted) != (name in welcome or fields.get("enabled") is False):
                 return f"{name} {'reaches' if name in admitted else 'is kept from'} port {port}"
     return None
 

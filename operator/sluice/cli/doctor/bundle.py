@@ -15,6 +15,7 @@ from sluice.api.body import Body, spec_of, status_of
 from sluice.cli.doctor.collect import DoctorCollector
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
+from sluice.kube.port_forward import fetch_pod_page
 from sluice.manifests import labels
 from sluice.plan.doctor.cluster_checks import ClusterFacts
 from sluice.plan.doctor.redaction import Redactor
@@ -147,7 +148,7 @@ class SupportBundle:
             self._missing.append(f"{name}: the pod has no port named metrics")
             return
         try:
-            self._add(name, await self._kube.fetch_pod_page(meta["namespace"], meta["name"], number, "metrics"))
+            self._add(name, await fetch_pod_page(self._kube, meta["namespace"], meta["name"], number, "/metrics"))
         except KubeError as error:
             self._missing.append(f"{name}: {error}")
 

@@ -5,6 +5,7 @@ import base64
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
+from urllib.parse import urlencode
 
 from cryptography import x509
 
@@ -13,6 +14,7 @@ from sluice.api.body import MutableBody, status_of
 from sluice.api.objects import KINDS, Key, clusters_of, key_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
+from sluice.kube.port_forward import fetch_pod_page
 from sluice.manifests import labels, names
 from sluice.manifests.pods import container_of
 from sluice.observability.http_pages import FetchError
@@ -123,18 +125,15 @@ class DoctorCollector:
 
     async def _unwritable(self, pods: Sequence[MutableBody]) -> UnwritableCounts:
         """Count leaderless and under-min-ISR partitions from the nodes' metrics. Silent nodes are skipped."""
-        wanted = [("name[]", name) for name in (LEADERLESS, BELOW_MIN_ISR)]
+        target = "/metrics?" + urlencode([("name[]", name) for name in (LEADERLESS, BELOW_MIN_ISR)])
 
         async def scrape(pod: MutableBody) -> dict[str, float]:
             meta = pod["metadata"]
             try:
-                return sum_metrics(
-                    await self._kube.fetch_pod_page(
-                        meta["namespace"], meta["name"], names.METRICS_PORT, "metrics", wanted
-                    )
-                )
+                page = await fetch_pod_page(self._kube, meta["namespace"], meta["name"], names.METRICS_PORT, target)
+                return sum_metrics(page)
             except ForbiddenError:
-                self.hidden["Pod/proxy"] = FailedRead("get", "Pod/proxy", meta["namespace"])
+                self.hidden["Pod/portforward"] = FailedRead("create", "Pod/portforward", meta["namespace"])
             except KubeError, FetchError:
                 pass
             return {}

@@ -32,6 +32,7 @@ async def ensure_network_policy(
         cluster.namespace,
         operator_namespace=settings.namespace,
         operator_peers=settings.operator_peers,
+        metrics_peers=settings.metrics_peers,
         client_ports=ports.shared,
         client_peers=cluster.spec.network_policy.client_peers,
         allowed_namespaces=cluster.spec.allowed_namespaces,

@@ -34,6 +34,7 @@ class Settings:
         namespace: the operator's own namespace.
         watch_namespaces: namespaces that the operator manages; empty: all.
         operator_peers: further sources that clusters' NetworkPolicies admit like the operator's pods.
+        metrics_peers: sources that may read the metrics of Kafka nodes, in addition to the operator.
         left_out: watched namespaces that are gone, or closed to the operator; detected at startup, not set.
         identity: this replica's name in the Lease.
         lease: name of the Lease, in the operator's own namespace, by which one replica leads.
@@ -63,6 +64,7 @@ class Settings:
     watch_namespaces: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
     operator_peers: tuple[NetworkPolicyPeer, ...] = ()
+    metrics_peers: tuple[NetworkPolicyPeer, ...] = ()
     lease: str = "sluice-operator"
     service: str = "sluice-webhook"
     webhook_secret: str = "sluice-webhook"  # noqa: S105 - a name
@@ -100,7 +102,8 @@ class Settings:
             namespace=env.get("SLUICE_NAMESPACE") or _own_namespace(),
             identity=env.get("SLUICE_POD_NAME") or f"{socket.gethostname()}-{os.getpid()}",
             watch_namespaces=_names(env, "SLUICE_WATCH_NAMESPACES"),
-            operator_peers=_peers(env, "SLUICE_OPERATOR_PEERS"),
+            operator_peers=_peers(env, "SLUICE_OPERATOR_PEERS", "operatorPeers"),
+            metrics_peers=_peers(env, "SLUICE_METRICS_PEERS", "metricsPeers"),
             lease=env.get("SLUICE_LEASE", cls.lease),
             service=service,
             webhook_secret=env.get("SLUICE_WEBHOOK_SECRET") or service,
@@ -159,7 +162,7 @@ def _resources(env: Mapping[str, str], name: str) -> WorkerResources | None:
     return resources if resources.requests or resources.limits else None
 
 
-def _peers(env: Mapping[str, str], name: str) -> tuple[NetworkPolicyPeer, ...]:
+def _peers(env: Mapping[str, str], name: str, chart_value: str) -> tuple[NetworkPolicyPeer, ...]:
     """A list in JSON. A malformed range would have Kubernetes refuse the NetworkPolicy of every cluster."""
     text = env.get(name)
     if not text:
@@ -168,7 +171,7 @@ def _peers(env: Mapping[str, str], name: str) -> tuple[NetworkPolicyPeer, ...]:
         peers = TypeAdapter(tuple[NetworkPolicyPeer, ...]).validate_json(text)
         return tuple(map(_with_canonical_ranges, peers))
     except ValueError as error:
-        raise ValueError(f"{name} (networkPolicy.operatorPeers of the chart): {error}") from error
+        raise ValueError(f"{name} (networkPolicy.{chart_value} of the chart): {error}") from error
 
 
 def _with_canonical_ranges(peer: NetworkPolicyPeer) -> NetworkPolicyPeer:

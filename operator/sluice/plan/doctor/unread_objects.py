@@ -17,7 +17,7 @@ class FailedRead:
     """A request of the doctor that the API server has rejected.
 
     Attributes:
-        kind: such as ``Pod``, or ``Pod/proxy`` for a subresource.
+        kind: such as ``Pod``, or ``Pod/portforward`` for a subresource.
         namespace: None for a request in all namespaces, and for a kind that has none.
         readable_in: the namespace in which the doctor read the kind instead.
         is_unknown_kind: the API server doesn't know the kind. Otherwise, a permission is missing.
@@ -43,7 +43,7 @@ class FailedRead:
 
     @property
     def resource(self) -> str:
-        """The kind as roles and kubectl refer to it, such as ``topics.sluice.dev`` or ``pods/proxy``."""
+        """The kind as roles and kubectl refer to it, such as ``topics.sluice.dev`` or ``pods/portforward``."""
         if self.kind in KINDS:
             return f"{KINDS[self.kind].plural}.{GROUP}"
         kind, slash, subresource = self.kind.lower().partition("/")
