@@ -1,17 +1,29 @@
 """Asks for new certificates or CAs of a cluster by annotations, and waits for the cluster's status."""
 
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from typing import Final
 
 import typer
 
 from sluice.api.base import PAUSED_ANNOTATION, ConditionType
 from sluice.api.certificates import NOUNS, KeysStatus, Subject
-from sluice.api.objects import Cluster, find_condition
-from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
+from sluice.api.objects import Cluster, find_condition, key_of, parse_status
+from sluice.api.user import UserStatus
+from sluice.cli.kubernetes import (
+    annotate_resource,
+    get_resource,
+    list_cluster_users,
+    new_request_token,
+    wait_for_resource,
+    with_kubernetes,
+)
+from sluice.cli.printing import print_note
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
 from sluice.plan.times import format_duration
+from sluice.plan.user.old_login_removal import list_clients_without_reload
 
 _POLL_SECONDS: Final = 0.5
 _SLOW: Final = (Subject.CA, Subject.QUORUM_CA)
@@ -33,6 +45,8 @@ async def request_rotation(
     """Annotate a cluster to rotate these certificates or CAs, and wait for its status; return the exit code."""
     if (why := explain_refused_rotation(cluster)) is not None:
         return print_failure(f"{cluster.name}: nothing was changed: {why}")
+    if Subject.CA in subjects:
+        await _warn_of_clients(kube, cluster)
     value = new_request_token(reason)
     await annotate_resource(kube, cluster, {subject.annotation: value for subject in subjects})
 
@@ -53,6 +67,26 @@ async def request_rotation(
         else:
             typer.echo(f"{cluster.name}: {_describe_state(status, subject)}")
     return 1 if failed else 0
+
+
+async def _warn_of_clients(kube: Kube, cluster: Cluster) -> None:
+    """List the clients that are known not to reload their Secret. A leaked CA must be replaced in any case."""
+    try:
+        users, is_partial = await list_cluster_users(kube, cluster)
+    except ForbiddenError:
+        users, is_partial = [], True
+    lines = [
+        f"\n  {key_of(user)}: {line}"
+        for user in users
+        for line in list_clients_without_reload(parse_status(UserStatus, user), datetime.now(UTC))
+    ]
+    if lines:
+        print_note(
+            "warning: these clients haven't reloaded their credentials, so they probably won't reload ca.crt either. "
+            f"Restart them after their Secrets have the new CA, and before it signs certificates:{''.join(lines)}"
+        )
+    if is_partial:
+        print_note("you may not list all Users, so there may be clients that don't reload their credentials")
 
 
 def explain_refused_rotation(cluster: Cluster) -> str | None:

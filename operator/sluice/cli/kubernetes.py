@@ -17,7 +17,7 @@ from kubernetes.aio.config import ConfigException
 from kubernetes.aio.config.kube_config import list_kube_config_contexts
 
 from sluice.api.base import API_VERSION, CLI_FIELD_MANAGER
-from sluice.api.objects import KINDS, InvalidSpecError, Key, Resource, clusters_of, parse
+from sluice.api.objects import KINDS, Cluster, InvalidSpecError, Key, Resource, clusters_of, parse
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
@@ -244,3 +244,18 @@ def describe_cli_error(error: KubeError) -> str:
             "the operator, or allow traffic to the webhook's port in your firewall or service mesh"
         )
     return _SERVER_PREFIXES.sub("", message)
+
+
+async def list_cluster_users(kube: Kube, cluster: Cluster) -> tuple[list[dict[str, Any]], bool]:
+    """The cluster's Users, and whether there may be more in namespaces that the caller can't list."""
+    is_shared = bool(cluster.spec.allowed_namespaces)
+    is_partial = False
+    try:
+        bodies = await kube.list(API_VERSION, "User", None if is_shared else cluster.namespace)
+    except ForbiddenError:
+        if not is_shared:
+            raise
+        bodies = await kube.list(API_VERSION, "User", cluster.namespace)
+        is_partial = True
+    own = [body for body in bodies if cluster.key in clusters_of(body) and "deletionTimestamp" not in body["metadata"]]
+    return own, is_partial

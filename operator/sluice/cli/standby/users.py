@@ -5,10 +5,9 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Cluster, clusters_of, key_of, ready_condition
+from sluice.api.objects import Cluster, key_of, ready_condition
 from sluice.api.reasons import Reason
-from sluice.cli.kubernetes import describe_cli_error
+from sluice.cli.kubernetes import describe_cli_error, list_cluster_users
 from sluice.cli.printing import print_note
 from sluice.cli.progress import ProgressBar
 from sluice.cli.standby import objects
@@ -26,7 +25,7 @@ async def wait_for_users(kube: Kube, cluster: Cluster, seconds: float) -> None:
     try:
         with ProgressBar() as bar:
             while True:
-                users, is_partial = await _list_users(kube, cluster)
+                users, is_partial = await list_cluster_users(kube, cluster)
                 waiting = sorted(f"{key.namespace}/{key.name}" for key in map(key_of, filter(_is_waiting, users)))
                 if not waiting or time.monotonic() >= deadline:
                     break
@@ -42,21 +41,6 @@ async def wait_for_users(kube: Kube, cluster: Cluster, seconds: float) -> None:
         print_note(f"the Users{f' in namespace {cluster.namespace}' if is_partial else ''} have their ACLs")
     if is_partial:
         print_note(f"you don't have permission to list the Users of other namespaces. {_ADVICE}")
-
-
-async def _list_users(kube: Kube, cluster: Cluster) -> tuple[list[dict[str, Any]], bool]:
-    """The cluster's Users, and whether there may be more in namespaces that the caller can't list."""
-    is_shared = bool(cluster.spec.allowed_namespaces)
-    is_partial = False
-    try:
-        bodies = await kube.list(API_VERSION, "User", None if is_shared else cluster.namespace)
-    except ForbiddenError:
-        if not is_shared:
-            raise
-        bodies = await kube.list(API_VERSION, "User", cluster.namespace)
-        is_partial = True
-    own = [body for body in bodies if cluster.key in clusters_of(body) and "deletionTimestamp" not in body["metadata"]]
-    return own, is_partial
 
 
 def _is_waiting(user: Mapping[str, Any]) -> bool:

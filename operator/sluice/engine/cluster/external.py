@@ -10,7 +10,7 @@ from typing import Final
 from sluice.api.capabilities import CapabilityStatus
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.external import ExternalAuthenticationType
-from sluice.api.objects import Cluster, Key, key_of
+from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
 from sluice.engine.cluster.closure_step import check_closure
@@ -19,7 +19,6 @@ from sluice.engine.cluster.status import complete_status
 from sluice.engine.restore.step import RestoreReadiness
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.engine.runtime.finalizers import finalizer_of, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.retention_classes import warn_of_longer_retention
 from sluice.journal import audit, group_snapshots, ledger
@@ -76,9 +75,6 @@ _OWN_TOPICS: Final = (
 _NO_PROBE: Final = (
     f"Sluice can't test topic settings, because it can't find the topic {PROBE_TOPIC} that it uses for these tests"
 )
-SLOWED_USERS_SECONDS: Final = 2.0
-_LONGEST_DELAY: Final = timedelta(seconds=30)
-"""Kafka may be gone for ever. Users that are still slowed afterwards say how to end that."""
 
 
 async def report_external(
@@ -269,39 +265,3 @@ class _Trials:
             self._refusals[trial] = f"Kafka rejected a dry run that sets {', '.join(settings)}: {error.message}"
         elif error is not None:
             raise error
-
-
-class SlowedUsers:
-    """Delays the deletion of an external cluster until backpressure's quotas are taken off its Users.
-
-    Its Kafka runs on, and quotas don't expire. The Users' reconciler adds the finalizer, and changes the quotas.
-    """
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
-        self._since: dict[Key, datetime] = context.index.make_cluster_cache()
-        """Start of each cluster's wait. The deletion may be older, if no operator ran."""
-
-    def delays_deletion(self, cluster: Cluster) -> bool:
-        """Whether the deletion of a cluster has to wait; the Users that it waits for are reconciled."""
-        now = self._context.clock()
-        users = self._slowed_users(cluster) if _has_finalizer(cluster) and not is_read_only(cluster) else []
-        if not users or now - self._since.setdefault(cluster.key, now) >= _LONGEST_DELAY:
-            self._since.pop(cluster.key, None)
-            return False
-        for key in users:
-            self._context.enqueue(key)
-        return True
-
-    async def release(self, cluster: Cluster) -> None:
-        """Remove an external cluster's finalizer if backpressure slows none of its Users."""
-        if _has_finalizer(cluster) and not self._slowed_users(cluster):
-            await remove_finalizer(self._context, cluster)
-
-    def _slowed_users(self, cluster: Cluster) -> list[Key]:
-        users = self._context.index.of_cluster(cluster.key, "User")
-        return [key_of(body) for body in users if "slowed" in (body.get("status") or ())]
-
-
-def _has_finalizer(cluster: Cluster) -> bool:
-    return cluster.spec.external is not None and finalizer_of(cluster.key.kind) in cluster.finalizers

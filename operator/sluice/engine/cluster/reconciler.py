@@ -8,6 +8,7 @@ from functools import partial
 from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster, Key
 from sluice.api.placement import Transfer
+from sluice.engine.cluster.awaited_users import AwaitedUsers
 from sluice.engine.cluster.bootstrap_services import BootstrapServices
 from sluice.engine.cluster.closure_step import check_closure, find_closing_archive
 from sluice.engine.cluster.deletion_policy import ClusterData
@@ -19,7 +20,7 @@ from sluice.engine.cluster.disruption_budget import (
 )
 from sluice.engine.cluster.drained_machines import PausesForDrains
 from sluice.engine.cluster.eviction_lock import read_budget
-from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
+from sluice.engine.cluster.external import KafkaSurveyor, report_external
 from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
 from sluice.engine.cluster.failover.sick_leader_stops import (
     announce_eviction,
@@ -72,7 +73,6 @@ from sluice.engine.cluster.step_values import (
 from sluice.engine.cluster.stray_deletion import delete_requested_strays
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
-from sluice.engine.cluster.tracked_users import TrackedUsers
 from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
@@ -83,6 +83,7 @@ from sluice.engine.cluster.zones import replace_outdated_first_pods
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.broker_volumes import add_broker_volumes
+from sluice.engine.runtime.deletion_wait import RECHECK_SECONDS
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.import_requests import InventoryRequests
@@ -138,8 +139,7 @@ class ClusterReconciler:
         self._token_keys = TokenKeys(context)
         self._inventories = InventoryRequests(context)
         self._surveys = KafkaSurveyor(context)
-        self._slowed = SlowedUsers(context)
-        self._tracked = TrackedUsers(context)
+        self._users = AwaitedUsers(context)
         self._restores = ClusterRestores(context)
         context.index.subscribe(self._on_index_change)
         probing.report_failing_writes(self._on_failing_writes)
@@ -177,15 +177,15 @@ class ClusterReconciler:
         if is_read_only(cluster):  # also if it is paused, or can't be reached
             self._probing.stop_probe(key)
         if cluster.deleting:
-            if self._slowed.delays_deletion(cluster) or self._tracked.delays_deletion(cluster):
-                return Outcome(requeue_after=SLOWED_USERS_SECONDS)
+            if self._users.delays_deletion(cluster):
+                return Outcome(requeue_after=RECHECK_SECONDS)
             await self._forget(key)
 
         try:
             if cluster.deleting:
                 await self._data.finalize(cluster)
                 return Outcome()
-            await self._tracked.protect(cluster)
+            await self._users.update_finalizer(cluster)
             if cluster.paused:
                 self._sampler.drop_samples(key)
                 await self._data.pause(cluster)
@@ -225,8 +225,6 @@ class ClusterReconciler:
         await self._context.clusters.forget(key)
 
     async def _reconcile_external(self, cluster: Cluster) -> Outcome:
-        if not self._tracked.need_finalizer(cluster):
-            await self._slowed.release(cluster)
         try:
             await report_external(self._context, cluster, self._surveys, self._restores)
         except ChangedError:

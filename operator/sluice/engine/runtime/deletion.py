@@ -10,13 +10,7 @@ from sluice.api.objects import KINDS, AnyResource, Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import call_each, collect_errors
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
-from sluice.engine.runtime.finalizers import (
-    DueCleanup,
-    cleanup_duty,
-    is_awaited_by_cluster,
-    namespace_stays,
-    remove_finalizer,
-)
+from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, namespace_stays, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.late_requests import deletion_deadline
@@ -85,18 +79,14 @@ async def _find_duties[ResourceT: AnyResource](
     context: Context, cluster: Key, resources: Sequence[ResourceT]
 ) -> tuple[dict[Key, DueCleanup], Errors]:
     """The cleanup that each object owes, which depends on its namespace, and the errors where that isn't known."""
-
-    async def find_duty(case: tuple[str, bool]) -> DueCleanup:
-        namespace, is_awaited = case
-        return await cleanup_duty(context, cluster, namespace, is_awaited=is_awaited)
-
-    case_of = {resource.key: (resource.namespace, is_awaited_by_cluster(resource)) for resource in resources}
-    cases = sorted(set(case_of.values()))
-    answers = dict(zip(cases, await call_each(cases, find_duty), strict=True))
+    for_users = any(resource.key.kind == "User" for resource in resources)
+    namespaces = sorted({resource.namespace for resource in resources})
+    found = await call_each(namespaces, lambda name: cleanup_duty(context, cluster, name, for_users=for_users))
+    answers = dict(zip(namespaces, found, strict=True))
     duties = {}
     errors: Errors = {}
     for resource in resources:
-        answer = answers[case_of[resource.key]]
+        answer = answers[resource.namespace]
         if isinstance(answer, Exception):
             errors[resource.key] = answer
         else:

@@ -10,7 +10,6 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
 from sluice.plan.read_only import says_read_only
-from sluice.plan.renames import has_tracking_id
 
 
 def finalizer_of(kind: str) -> str:
@@ -70,7 +69,7 @@ class DueCleanup(enum.Enum):
     """Only a warning: the cluster is deleted, and waiting for its brokers could block for ever. But its Kafka may run
     on or come back, with the object's state still there."""
     TRY = "try"
-    """One short attempt: the object's namespace is being deleted, and the cluster is in another namespace."""
+    """One short attempt: the object's namespace is being deleted, and the cluster is elsewhere or waits."""
     KEEP = "keep"
     """No cleanup, because the cluster is read-only."""
     ALL = "all"
@@ -93,26 +92,21 @@ def keeps_cluster_for_users(cluster: Mapping[str, Any]) -> bool:
     return "external" in cluster["spec"] and finalizer_of(cluster["kind"]) in finalizers
 
 
-def is_awaited_by_cluster(resource: AnyResource) -> bool:
-    """Whether this is a User that Argo CD tracks. Only for those does the deletion of an external cluster wait."""
-    return resource.key.kind == "User" and has_tracking_id(resource.annotations)
-
-
-async def cleanup_duty(context: Context, cluster: Key, namespace: str, *, is_awaited: bool = False) -> DueCleanup:
+async def cleanup_duty(context: Context, cluster: Key, namespace: str, *, for_users: bool = False) -> DueCleanup:
     """The cleanup that objects in ``namespace`` that refer to ``cluster`` owe in that cluster.
 
-    ``is_awaited``: the objects lose their access even while the deletion of a cluster waits for them.
+    ``for_users``: the objects are Users, which lose their access even while an external cluster is being deleted.
     """
     body = await context.kube.get(API_VERSION, cluster.kind, cluster.namespace, cluster.name)
     stays = await namespace_stays(context, namespace)
-    is_kept = is_awaited and body is not None and keeps_cluster_for_users(body)
+    is_kept = for_users and body is not None and keeps_cluster_for_users(body)
     if body is None or ("deletionTimestamp" in body["metadata"] and not is_kept):
         return DueCleanup.WARN if stays else DueCleanup.NONE
     if says_read_only(body):
         return DueCleanup.KEEP
     if stays:
         return DueCleanup.ALL
-    return DueCleanup.NONE if cluster.namespace == namespace else DueCleanup.TRY
+    return DueCleanup.NONE if cluster.namespace == namespace and not is_kept else DueCleanup.TRY
 
 
 async def _change_finalizers(

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Final
 
 from sluice.api.base import ClusterReference
+from sluice.api.body import Body
 from sluice.api.cluster import NodeStatus, Role
 from sluice.api.external import ExternalAuthentication, ExternalAuthenticationType, ExternalCluster
 from sluice.api.objects import Cluster, InvalidSpecError, Key, cluster_key
@@ -87,6 +88,7 @@ class KafkaClients:
         self._make = make
         self._monotonic = monotonic or (lambda: asyncio.get_running_loop().time())
         self._connections: dict[Key, _Connection] = {}
+        self._last_secrets: dict[Key, dict[str, Body]] = index.make_cluster_cache()
         self._locks: dict[Key, asyncio.Lock] = {}
         self._throttling: dict[Key, asyncio.Lock] = {}
         self._changing_logins: dict[Key, asyncio.Lock] = {}
@@ -380,11 +382,23 @@ class KafkaClients:
         data = await self._secret(cluster, secret_name, *list_login_keys(login.type))
         return with_login(settings, login.type, data)
 
+    async def _read_secret(self, cluster: Cluster, name: str) -> Body | None:
+        """A cluster's Secret. Users that are deleted with an external cluster's login need its last version."""
+        secret = await self._kube.get("v1", "Secret", cluster.namespace, name)
+        if cluster.spec.external is None:
+            return secret
+        last = self._last_secrets.setdefault(cluster.key, {})
+        if secret is not None:
+            last[name] = secret
+            return secret
+        is_ending = any("deletionTimestamp" in user["metadata"] for user in self._index.of_cluster(cluster.key, "User"))
+        return last.get(name) if is_ending or cluster.deleting else None
+
     async def _secret(self, cluster: Cluster, name: str, *keys: str, optional: Sequence[str] = ()) -> dict[str, str]:
         """Values of a Secret in the cluster's namespace."""
         if not name:  # (The schema refuses it too.)
             raise ClusterNotReadyError(cluster.namespace, cluster.name, "set spec.external.authentication.secretName")
-        secret = await self._kube.get("v1", "Secret", cluster.namespace, name)
+        secret = await self._read_secret(cluster, name)
         data = with_strimzi_login((secret or {}).get("data") or {})
         missing = [key for key in keys if key not in data]
         if secret is None or missing:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from sluice.api.body import status_of
+from sluice.api.body import Body, status_of
 from sluice.api.objects import Cluster, Key, User, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType, UserOrigin
@@ -13,8 +13,9 @@ from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.deletion_grace import wait_out_graces
+from sluice.engine.runtime.deletion_wait import RECHECK_SECONDS, DeletionWait
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, is_awaited_by_cluster
+from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acls_and_quotas import observe_users, remove_access, require_known_passwords, restore_quota
@@ -29,15 +30,16 @@ from sluice.kafka.principal_names import own_names
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, quota_changes, user_name
+from sluice.plan.user.external_rotation import principals_of
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.open_listeners import is_placeholder_of
-from sluice.plan.user.renames import describe_remaining_logins
+from sluice.plan.user.renames import describe_remaining_logins, has_open_revocation
 from sluice.plan.user.scram import scram_mechanisms
 
 logger = logging.getLogger(__name__)
 
 
-async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
+async def finalize_users(context: Context, users: Sequence[User], wait: DeletionWait) -> Errors:
     """Delete the principals and Secrets of deleted Users, if their cluster exists, and remove their finalizers.
 
     A User with a successor leaves both to that User. Returns the errors of the Users that have to be retried.
@@ -55,6 +57,10 @@ async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
         elif not answer:
             without_successor.append(user)
     errors |= await wait_out_graces(context, without_successor)
+    for user in without_successor:
+        if not has_open_revocation(user) and wait.continues(user.key, await _list_dependents(context, user)):
+            message = "Sluice logs in to Kafka as this User, so it first waits for objects that may be deleted with it"
+            errors[user.key] = WaitingError(Reason.PROGRESSING, message, RECHECK_SECONDS)
     finalizable = [user for user in users if user.key not in errors]
     cleanup_errors = await deletion.finalize_resources(
         context,
@@ -67,12 +73,31 @@ async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
     return errors | cleanup_errors
 
 
+async def _list_dependents(context: Context, user: User) -> list[Body]:
+    """If Sluice logs in to Kafka as this User: the other Users that need the login, and the User's own cluster."""
+    dependents: list[Body] = []
+    for cluster in context.index.list("MessagingCluster"):
+        key = key_of(cluster)
+        if "external" not in cluster["spec"] or status_of(cluster).get("clusterId", "") != user.status.cluster_id:
+            continue
+        with suppress(WaitingError):  # then that cluster has no login to lose
+            if _is_own_login(await context.clusters.admin_of(key), user):
+                dependents += [other for other in context.index.of_cluster(key, "User") if key_of(other) != user.key]
+                is_own_cluster = key == cluster_key(user.spec.cluster_ref, user.namespace)
+                dependents += [cluster] if is_own_cluster and "deletionTimestamp" not in cluster["metadata"] else []
+    return dependents
+
+
+def _is_own_login(admin: KafkaAdmin, user: User) -> bool:
+    return any(is_login_of(user_name(user), own) for own in own_names(admin.settings))
+
+
 async def _leave_principals_behind(context: Context, cluster: Key, users: Sequence[User]) -> Errors:
     """Finish Users whose principals can't be deleted, because their cluster is deleted or read-only."""
 
     async def leave_behind(user: User) -> None:
         await end_last_backpressure(context, user)
-        duty = await cleanup_duty(context, cluster, user.namespace, is_awaited=is_awaited_by_cluster(user))
+        duty = await cleanup_duty(context, cluster, user.namespace, for_users=True)
         if duty is DueCleanup.NONE and (remaining := describe_remaining_logins(user)):
             # No Event can be created in a namespace that is being deleted.
             logger.warning("%s is deleted with its namespace. If Kafka keeps running, %s", user.key, remaining)
@@ -106,6 +131,11 @@ async def _undo_user(context: Context, cluster: Cluster, admin: KafkaAdmin, user
         _warn_of_kept(
             context, user, observed, "because this User had adopted an existing principal that clients still use"
         )
+    elif cluster.deleting and _is_own_login(admin, user) and scram_mechanisms(user.spec) and origin is not None:
+        # Sluice needs the ACLs to delete the password, and the password to delete the ACLs.
+        for login, state in principals_of(user, observed).items():
+            await admin.delete_scram(login, sorted(state.scram))
+        _warn_of_kept(context, user, replace(observed, scram={}), "because Sluice itself has logged in as this User")
     else:
         await delete_principal(context, cluster, admin, user, observed, secrets)
     for secret in secrets:
@@ -131,7 +161,7 @@ async def delete_principal(
     """
     name = user_name(user)
     cluster_id = await kafka_id(cluster, admin)
-    if any(is_login_of(name, own) for own in own_names(admin.settings)):
+    if _is_own_login(admin, user):
         return False
     other = _find_other_owner(context, cluster.key, cluster_id, user)
     if other is not None:

@@ -10,6 +10,7 @@ from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.deletion_wait import DeletionWait
 from sluice.engine.runtime.errors import ChangedError, ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.first_steps import (
     DueObjects,
@@ -90,6 +91,7 @@ class UserReconciler:
         self._context = context
         self._open_access = OpenAccess(context)
         self._claims = NameClaims(context, self.kind)
+        self._deletion_wait = DeletionWait(context, self.kind)
         self._throttle = UserThrottle(context)
         self._offset_reset = OffsetReset(context)
         self._trials = PasswordTrials(context)
@@ -163,7 +165,7 @@ class UserReconciler:
             self._claims.release(key)
             self._trials.cancel(key)
         results: Results = {**dict.fromkeys(keys, Outcome()), **due.unreadable}
-        results |= await finalize_users(context, due.finalizing)
+        results |= await finalize_users(context, due.finalizing, self._deletion_wait)
         results |= await run_steps([for_each(_write_paused)], Scan(context, due.paused))
         # A shared request that fails must not keep revocations from being confirmed, or quotas from being restored.
         [applied] = await call_each([due.live], self._apply_all)

@@ -21,7 +21,7 @@ from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.ownership import find_meant_cluster, name_in_kafka
 from sluice.plan.read_only import says_read_only
-from sluice.plan.renames import GRACE_TEXT, is_tracked_by_argo_cd
+from sluice.plan.renames import GRACE_TEXT
 from sluice.plan.settings.deleted_cluster_messages import warn_of_unfinished_changes
 from sluice.plan.standby.admission import warn_of_standby_changes
 from sluice.plan.text import format_count
@@ -135,19 +135,11 @@ def warn_of_cluster_deletion(cluster: Key, objects: KnownObjects) -> list[str]:
         "Without the cluster, deleting them changes nothing in Kafka: users keep their access, and topics keep their "
         "records. Apply the cluster again before you delete them"
     )
-    if _waits_for_users(objects.get(cluster), dependents["User"]):
-        consequence += (
-            f". However, Users from Argo CD that are deleted within the next {GRACE_TEXT} still lose their access"
-        )
+    body = objects.get(cluster)
+    if dependents["User"] and body is not None and "external" in body["spec"] and not says_read_only(body):
+        consequence += f". However, Users that are deleted within the next {GRACE_TEXT} still lose their access"
     unfinished = warn_of_unfinished_changes([*dependents["DeletedTopic"], *dependents["Erasure"]])
     return [f"{cluster} is still used by {users}. {consequence}", *unfinished]
-
-
-def _waits_for_users(cluster: Body | None, users: Iterable[Body]) -> bool:
-    """Whether a deleted cluster remains for a while, so that the deletion of its Users still ends their access."""
-    if cluster is None or "external" not in cluster["spec"] or says_read_only(cluster):
-        return False
-    return any(map(is_tracked_by_argo_cd, users))
 
 
 def _read_cluster(objects: KnownObjects, key: Key | None) -> Cluster | None:

@@ -7,6 +7,7 @@ from typing import Final
 
 from sluice.api.keys import FormerClient, FormerLogin, UserKeys
 from sluice.api.objects import User
+from sluice.api.restarts import RestartState
 from sluice.api.unused_period import MOST_CLIENTS
 from sluice.api.user import UserStatus
 from sluice.plan.text import name_items
@@ -179,6 +180,22 @@ def _choose_next_check(login: FormerLogin, unused_at: datetime, now: datetime) -
 def recent_clients(login: FormerLogin, now: datetime) -> list[str]:
     """Addresses of the clients that have used a previous login within `RECENTLY`."""
     return sorted(client.address for client in login.clients or () if now - client.last_used < RECENTLY)
+
+
+def list_clients_without_reload(status: UserStatus, now: datetime) -> list[str]:
+    """Sentences about a User's clients that haven't followed a change of its Secret, and so would miss a new CA too."""
+    return [
+        *(
+            f"the previous login {describe_use(login, addresses)}"
+            for login in status.former_logins
+            if (addresses := _list_present_users(login, now))
+        ),
+        *(
+            f"{restart.workload} isn't restarted: {restart.message}"
+            for restart in status.restarts
+            if restart.state in (RestartState.MANUAL, RestartState.STUCK)
+        ),
+    ]
 
 
 def describe_use(login: FormerLogin, addresses: Sequence[str]) -> str:
