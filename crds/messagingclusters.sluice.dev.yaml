@@ -3882,7 +3882,8 @@ spec:
                   regions.
                 x-kubernetes-list-type: set
               allowedNamespaces:
-                description: Other namespaces whose objects may refer to this cluster; `*` means all.
+                description: Other namespaces whose objects may refer to this cluster; `*` means all. Each of them needs an
+                  entry in `tenants`.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -3894,22 +3895,20 @@ spec:
                   set it to `false` first.
                 type: boolean
               tenants:
-                description: Tenants are namespaces whose objects may use only Kafka names with certain prefixes. Other allowed
-                  namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own namespace may use
-                  all names.
+                description: The Kafka names that each of the `allowedNamespaces` may use. The cluster's own namespace may
+                  use all names.
                 items:
-                  description: A namespace, and the names in Kafka that belong to it.
+                  description: A namespace, and the names in Kafka that it may use.
                   properties:
                     namespace:
-                      description: The tenant's namespace, which must also be in `allowedNamespaces`.
+                      description: The tenant's namespace, which must also be in `allowedNamespaces`. With `allNames`, `*`
+                        means every allowed namespace that has no entry of its own.
                       maxLength: 63
                       type: string
                       x-kubernetes-validations:
-                      - rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
-                        message: namespace has to be the name of one namespace, without a wildcard
+                      - rule: self.matches('^([a-z0-9]([a-z0-9-]*[a-z0-9])?|[*])$')
+                        message: namespace has to be the name of one namespace, or * alone
                     prefixes:
-                      description: Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional
-                        ids, users and schema subjects. They can't overlap with those of another tenant.
                       items:
                         maxLength: 60
                         type: string
@@ -3920,11 +3919,38 @@ spec:
                       maxItems: 20
                       minItems: 1
                       type: array
+                      description: Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional
+                        ids, users and schema subjects. They can't overlap with those of another tenant.
+                      x-kubernetes-list-type: set
+                    allNames:
+                      type: boolean
+                      description: Set this to `true` instead of `prefixes` to let the namespace use every name, except those
+                        under another tenant's prefixes and the internal names of Kafka and Sluice. Such namespaces aren't
+                        isolated from each other.
+                    reads:
+                      items:
+                        maxLength: 60
+                        type: string
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._-]*$')
+                          message: 'a prefix has to start with a letter or digit, and may contain only letters, digits, dots,
+                            underscores and hyphens. Wildcards are not supported: write "shop." instead of "shop.*"'
+                      maxItems: 20
+                      type: array
+                      description: Prefixes of other topics that the tenant may read. Its Users may have `Read` and `Describe`
+                        on these topics, its ConsumerGroups and Rewinds may list them, and its ReplayJobs may copy from them.
                       x-kubernetes-list-type: set
                   required:
                   - namespace
-                  - prefixes
                   type: object
+                  x-kubernetes-validations:
+                  - message: 'a tenant needs either prefixes or allNames: true, but not both'
+                    rule: has(self.prefixes) != (has(self.allNames) && self.allNames)
+                  - message: 'prefixes belong to one namespace: specify that namespace instead of *, or set allNames: true'
+                    rule: self.__namespace__ != '*' || !has(self.prefixes)
+                  - message: 'reads can''t include Sluice''s own topics, which start with sluice-: use a longer or another
+                      prefix'
+                    rule: '!has(self.reads) || self.reads.all(p, !p.startsWith(''sluice-'') && !''sluice-''.startsWith(p))'
                 maxItems: 500
                 type: array
                 x-kubernetes-list-map-keys:

@@ -152,7 +152,8 @@ def standby_namespace(space: Kubectl) -> Iterator[str]:
 def solo(environment: Environment) -> Iterator[KafkaCluster]:
     """One Kafka node for every scenario that needs no more; objects of any namespace may refer to it."""
     space = _namespace(environment.kubectl, f"e2e-solo-{secrets.token_hex(2)}")
-    space.apply(objects.cluster("solo", host=environment.node_address, allowedNamespaces=["*"]))
+    sharing = {"allowedNamespaces": ["*"], "tenants": [{"namespace": "*", "allNames": True}]}
+    space.apply(objects.cluster("solo", host=environment.node_address, **sharing))
     space.apply(objects.user("tester", {"name": "solo"}))
     space.wait_ready("messagingcluster", "solo")
     space.wait_ready("user.sluice.dev", "tester")

@@ -8,10 +8,11 @@ from harness.scenarios.kubectl import Kubectl
 
 
 def test_a_client_with_a_password_connects_through_the_node_port(solo: KafkaCluster, space: Kubectl) -> None:
+    acls = [{"resource": kind, "name": "*", "operations": ["All"]} for kind in ("Topic", "Group", "TransactionalId")]
     space.apply(
         [
             objects.topic("letters", solo.reference),
-            objects.user("writer", solo.reference, authentication="SCRAM-SHA-512"),
+            objects.user("writer", solo.reference, authentication="SCRAM-SHA-512", acls=acls),
         ]
     )
     space.wait_ready("topic", "letters")

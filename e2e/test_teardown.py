@@ -52,7 +52,9 @@ def test_a_namespace_can_be_deleted_after_the_operator_was_uninstalled(
     space.apply(
         [
             objects.topic("here", solo.reference, deletionPolicy="Delete"),
-            objects.user("someone", solo.reference),
+            objects.user(
+                "someone", solo.reference, acls=[{"resource": "Topic", "name": "here", "operations": ["Read"]}]
+            ),
             objects.replay("waits", solo.reference, "here", "nowhere"),
         ]
     )

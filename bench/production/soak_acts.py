@@ -106,7 +106,9 @@ async def change_password(scene: Scene, number: int) -> None:
 
 async def _reconnect(scene: Scene, cluster: str, number: int) -> None:
     """Change a cluster's spec, which makes the operator read its Secrets at once, and wait until Kafka answers."""
-    await scene.space.patch("MessagingCluster", cluster, {"spec": {"allowedNamespaces": [f"team-{number}"]}})
+    team = f"team-{number}"
+    sharing = {"allowedNamespaces": [team], "tenants": [{"namespace": team, "prefixes": [f"{team}."]}]}
+    await scene.space.patch("MessagingCluster", cluster, {"spec": sharing})
     await scene.space.wait_ready("MessagingCluster", cluster)
 
 

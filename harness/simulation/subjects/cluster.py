@@ -9,6 +9,8 @@ from sluice.api.objects import Key
 CLUSTER = Key("MessagingCluster", "kafka", "demo")
 CLUSTER_REF = {"name": CLUSTER.name, "namespace": CLUSTER.namespace}
 NAMESPACES = ("shop", "billing")
+ALL_NAMES = {"namespace": "*", "allNames": True}
+"""The entry of ``spec.tenants`` with which the teams share all names."""
 
 
 class ExternalCluster(Subject):
@@ -20,7 +22,7 @@ class ExternalCluster(Subject):
         super().__init__(simulation)
         authentication = {"type": "SCRAM-SHA-512", "secretName": "sluice-login"}
         external = {"bootstrapServers": ["kafka.example:9092"], "authentication": authentication}
-        self.spec = {"external": external, "allowedNamespaces": list(NAMESPACES)}
+        self.spec = {"external": external, "allowedNamespaces": list(NAMESPACES), "tenants": [ALL_NAMES]}
 
     def prepare(self):
         kafka, kubernetes = self.simulation.kafka, self.simulation.kubernetes

@@ -261,6 +261,7 @@ class ConditionType(StrEnum):
     LOG_LEVELS_APPLIED = "LogLevelsApplied"
     OPEN_LISTENERS_SUPPORTED = "OpenListenersSupported"
     BOOTSTRAP_SERVICES_READY = "BootstrapServicesReady"
+    TENANTS_LISTED = "TenantsListed"
     PRINCIPALS_MANAGED = "PrincipalsManaged"
     ALL_TOPICS_ARCHIVED = "AllTopicsArchived"
     WITHOUT_GAPS = "WithoutGaps"

@@ -351,7 +351,8 @@ class MessagingClusterSpec(Model):
     allowed_namespaces: list[Annotated[str, Field(min_length=1, max_length=63)]] = Field(
         default_factory=list,
         max_length=1000,
-        description="Other namespaces whose objects may refer to this cluster; `*` means all.",
+        description="Other namespaces whose objects may refer to this cluster; `*` means all. Each of them needs an "
+        "entry in `tenants`.",
     )
     deletion_protection: bool = Field(
         default=False,
@@ -361,9 +362,8 @@ class MessagingClusterSpec(Model):
     tenants: list[Tenant] = Field(
         default_factory=list,
         max_length=500,
-        description="Tenants are namespaces whose objects may use only Kafka names with certain prefixes. Other allowed "
-        "namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own namespace "
-        "may use all names.",
+        description="The Kafka names that each of the `allowedNamespaces` may use. The cluster's own namespace may use "
+        "all names.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["namespace"]},
     )
 

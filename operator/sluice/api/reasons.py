@@ -45,6 +45,7 @@ class Reason(StrEnum):
     LEADERS_RESTORED = "LeadersRestored"
     VOTERS_CHANGED = "VotersChanged"
     NODE_DIED = "NodeDied"
+    SHARED_WITHOUT_TENANTS = "SharedWithoutTenants"
     MACHINE_LOST = "MachineLost"
     MAJORITY_IN_ONE_ZONE = "MajorityInOneZone"
     MAJORITY_ON_ONE_MACHINE = "MajorityOnOneMachine"

@@ -10,6 +10,7 @@ from sluice.api.body import Body
 from sluice.api.objects import KINDS
 from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
+from sluice.engine.cluster.sharing import check_sharing
 from sluice.engine.cluster.zones import check_zones
 from sluice.handlers.admission import enforce_verdict
 from sluice.handlers.expressions import admit_expressions
@@ -58,6 +59,8 @@ async def _look_up(
             return ([], [*warnings, *refusals]) if dryrun else (refusals, warnings)
         case AdmissionLookup.ZONES:
             return await check_zones(memo.operator.own, body, old, datetime.now(UTC))
+        case AdmissionLookup.SHARING:
+            return await check_sharing(memo.operator.own, body, old), []
         case _:
             assert_never(lookup)
 

@@ -56,6 +56,7 @@ NOT_A_PROBLEM = {
     State("MessagingCluster", "BootstrapServicesReady", "False", "ConfirmationRequired"): (
         "The name is listed in advance of a move, as the manual recommends."
     ),
+    State("MessagingCluster", "TenantsListed", "False|Unknown"): "It is advice about the spec, which doctor repeats.",
     State("Archive", "WithoutGaps", "False", "RecordsMissedEarlier"): "The gap raised an alert when it was new.",
     State("MessagingCluster", "QuorumSpread|PartitionsSpread", "Unknown"): (
         "The operator may have been installed without the permission to read the zones of Kubernetes nodes."

@@ -102,6 +102,7 @@ async def test_kubectl_prints_rejections_and_warnings_for_tenants(
 
     def cluster(*tenants: tuple[str, str], of: str = safe) -> Body:
         said = [{"namespace": namespace, "prefixes": [prefix]} for namespace, prefix in tenants]
+        said.append({"namespace": "*", "allNames": True})
         return manifest("MessagingCluster", home, "demo", nodePools=[pool(of)], allowedNamespaces=["*"], tenants=said)
 
     await world.as_user.create(manifest("Topic", shop, "orders", **demo))
@@ -111,6 +112,8 @@ async def test_kubectl_prints_rejections_and_warnings_for_tenants(
             trial = "--dry-run=server"
             await eventually(lambda: warned(cluster(of=plain), "isn't known to encrypt", trial), "webhooks are asked")
             assert await refused(cluster(of=plain), safe)
+            unlisted = manifest("MessagingCluster", home, "demo", nodePools=[pool(safe)], allowedNamespaces=[shop])
+            assert await refused(unlisted, f'- {{namespace: "{shop}", prefixes: ["{shop}."]}}')
             assert await refused(cluster((shop, "shop.*")), 'write "shop." instead of "shop.*"')
             assert await refused(cluster((shop, "shop."), ("other", "shop")), "overlaps with")
             assert await warned(cluster((shop, "shop.")), f"Topic {shop}/orders uses topic orders")

@@ -259,6 +259,7 @@ def test_a_mended_manifest_is_held_to_its_previous_schema():
 
 def test_a_cluster_keeps_the_registry_and_the_namespaces_that_unchanged_objects_need():
     cluster = replace_at_path(DEMO, "spec.allowedNamespaces", ["shop"])
+    cluster = replace_at_path(cluster, "spec.tenants", [{"namespace": "shop", "allNames": True}])
     cluster = replace_at_path(cluster, "spec.schemaRegistry", {"url": "https://registry.example"})
     schema = {"format": "Avro", "framing": "Confluent", "registry": "Follow"}
     spec = {"clusterRef": {"name": "demo", "namespace": "default"}, "schema": schema}

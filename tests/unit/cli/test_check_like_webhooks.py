@@ -107,7 +107,8 @@ def test_removing_a_cluster_that_is_in_use_gets_the_warning_of_the_webhook(check
 
 
 async def test_both_give_the_same_advice_for_a_target_cluster_in_another_namespace(check):
-    far = make_manifest("MessagingCluster", "far", CLUSTER | {"allowedNamespaces": ["*"]}, namespace="kafka")
+    sharing = {"allowedNamespaces": ["*"], "tenants": [{"namespace": "*", "allNames": True}]}
+    far = make_manifest("MessagingCluster", "far", CLUSTER | sharing, namespace="kafka")
     replay = replace_at_path(
         make_manifest("ReplayJob", "it", GOOD["ReplayJob"]), "spec.target.clusterRef", {"name": "far"}
     )

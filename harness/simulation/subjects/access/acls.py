@@ -7,7 +7,7 @@ from itertools import product
 from harness.simulation.kafka.security import CLUSTER as WHOLE_CLUSTER
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.access.cluster import DEATHS, PORTS, SCRAM
-from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.cluster import ALL_NAMES, CLUSTER
 from harness.simulation.subjects.users.credentials import encode_values, read_secret
 from sluice.api.objects import Key
 
@@ -142,17 +142,29 @@ class UserAcls(Subject):
 
     @action(1.2, always=True, namespace=("shop", "shop", "billing"), prefix=("shop.", "sales.", "other."), death=DEATHS)
     def reach_as_tenant(self, namespace, prefix, death=None):
-        """``shop`` becomes a tenant with two prefixes, and ``billing`` is merely allowed."""
+        """``shop`` becomes a tenant with two prefixes that also reads ``public.``, and ``billing`` has all names."""
         simulation, cluster = self.simulation, self.simulation.cluster
         cluster.death, key = death, cluster.name_user(namespace, "shop." if namespace == "shop" else "")
-        cluster.apply_user(key, acls=[{"resource": "Topic", "name": "*", "operations": ["Read"]}])
+        simulation.edit(CLUSTER, {"tenants": [ALL_NAMES]})
+        cluster.settle()
+        cluster.apply_user(key, acls=[{"resource": "Topic", "name": "*", "operations": ["All"]}])
         simulation.expect_ready(key)
-        simulation.edit(CLUSTER, {"tenants": [{"namespace": "shop", "prefixes": ["shop.", "sales."]}]})
+        shop = {"namespace": "shop", "prefixes": ["shop.", "sales."], "reads": ["public."]}
+        simulation.edit(CLUSTER, {"tenants": [shop, ALL_NAMES | {"reads": ["sales."]}]})
         cluster.settle()
         is_its_own = (prefix != "other.") == (namespace == "shop")
         promise = "a namespace may use exactly the names that the cluster's tenants leave to it"
-        may_read = simulation.kafka.allows(key.name, "Read", "Topic", f"{prefix}orders")
-        cluster.require(key, may_read == is_its_own, promise, f"it may read {prefix}orders: {may_read}")
+        expected = {
+            ("Write", f"{prefix}orders"): is_its_own,
+            ("Read", f"{prefix}orders"): is_its_own or prefix == "sales.",
+            ("Read", "public.prices"): True,
+            ("Write", "public.prices"): namespace != "shop",
+            ("Read", "__consumer_offsets"): False,
+        }
+        for (operation, name), is_expected in expected.items():
+            is_allowed = simulation.kafka.allows(key.name, operation, "Topic", name)
+            cluster.require(key, is_allowed == is_expected, promise, f"{operation} on {name}: {is_allowed}")
+        cluster.require(key, simulation.is_ready(key) == (namespace != "shop"), promise, "* needs allNames")
         topic = Key("Topic", namespace, f"{prefix}of-{key.name}")
         simulation.apply(*topic, {"clusterRef": simulation.manifests[key]["spec"]["clusterRef"], "replicas": 1})
         cluster.settle()

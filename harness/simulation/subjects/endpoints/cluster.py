@@ -8,7 +8,7 @@ from unittest.mock import patch
 from harness.simulation.played_kafka import calm_node, no_recovery
 from harness.simulation.simulation import ViolationError
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.cluster import CLUSTER, NAMESPACES
+from harness.simulation.subjects.cluster import ALL_NAMES, CLUSTER, NAMESPACES
 from harness.simulation.subjects.endpoints.broker import ListeningNode, connect, split_address
 from harness.simulation.subjects.endpoints.certificates import find_fault
 from harness.simulation.subjects.endpoints.company import CompanyPki
@@ -38,6 +38,7 @@ _SPEC = {
     "probe": {"enabled": False},
     "nodePools": [{"name": "nodes", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "10Gi"}}],
     "allowedNamespaces": list(NAMESPACES),
+    "tenants": [ALL_NAMES],
 }
 
 

@@ -8,7 +8,7 @@ from unittest.mock import patch
 from harness.simulation.obstacles import OBSTACLES
 from harness.simulation.played_kafka import calm_node, no_recovery
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.cluster import CLUSTER, NAMESPACES
+from harness.simulation.subjects.cluster import ALL_NAMES, CLUSTER, NAMESPACES
 from harness.simulation.subjects.faults import REPORT_SECONDS
 from harness.simulation.subjects.own_cluster.nodes import APPROVED, PlayedNodes
 from sluice.api.objects import Key
@@ -94,6 +94,7 @@ class OwnCluster(Subject):
                 {"name": "scram", "port": 9094, "authentication": "SCRAM-SHA-512"},
             ],
             "allowedNamespaces": list(NAMESPACES),
+            "tenants": [ALL_NAMES],
         }
         self.nodes = self.nodes_class(simulation.kubernetes, simulation.kafka, CLUSTER.namespace, CLUSTER.name)
         self._is_due = False

@@ -3,7 +3,7 @@
 import math
 
 from harness.simulation.subject import action
-from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, NAMESPACES
+from harness.simulation.subjects.cluster import ALL_NAMES, CLUSTER, CLUSTER_REF, NAMESPACES
 from harness.simulation.subjects.users.credentials import encode_values
 from harness.simulation.subjects.users.promises import REVOKE, USERS, AccessPromises, to_secret_key
 from sluice.api.objects import Key
@@ -69,7 +69,7 @@ class Users(AccessPromises):
 
     @action(1.5, allowed=("shop", "billing", "shop billing", "shop billing"), tenants=(True, False))
     def allow(self, allowed, tenants):
-        listed = [{"namespace": team, "prefixes": [f"{team}."]} for team in NAMESPACES] if tenants else None
+        listed = [{"namespace": team, "prefixes": [f"{team}."]} for team in NAMESPACES] if tenants else [ALL_NAMES]
         self._edit_cluster({"allowedNamespaces": allowed.split(), "tenants": listed})
 
     def _edit_cluster(self, changes):

@@ -143,7 +143,8 @@ class AccessPromises(Subject):
                 continue
             if one.user.namespace not in spec.get("allowedNamespaces", ()):
                 yield "a namespace that isn't allowed has no rights", f"{one.login} works"
-            if spec.get("tenants") and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
+            has_prefixes = any("prefixes" in tenant for tenant in spec.get("tenants", ()))
+            if has_prefixes and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
                 yield "nobody has a right outside his prefixes", f"{principal} reads others.secrets"
         for user in USERS.values():
             yield from self._list_untold_states(user)

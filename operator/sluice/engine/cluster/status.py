@@ -41,6 +41,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.replicas.listed_stray_folders import limit_listed_folders
 from sluice.plan.replicas.rebalance_admission import read_rebalance_token
 from sluice.plan.restore.result import RestoreResult
+from sluice.plan.tenant.sharing import describe_unlisted_namespaces
 from sluice.plan.text import format_count, is_or_are, join_sentences
 
 READY_AGAIN: Final = 60.0
@@ -373,6 +374,12 @@ def complete_status(
     restore = restore or RestoreResult(cluster.status.restore, conditions=recall_remaining_keys(cluster))
     closure = closure or ClusterClosure(is_demoted=was_demoted(cluster))
     ready = _build_ready_conditions(cluster, decide_readiness(own, restore, closure), now)
+    unlisted = describe_unlisted_namespaces(cluster)
+    sharing = []
+    if unlisted is not None:
+        sharing.append(
+            conditions.make_condition(ConditionType.TENANTS_LISTED, False, Reason.SHARED_WITHOUT_TENANTS, unlisted)
+        )
     return observed.model_copy(
         update={
             "restore": restore.status,
@@ -380,7 +387,7 @@ def complete_status(
             "conditions": [
                 *ready,
                 *observed.conditions,
-                *conditions.stamp_conditions(cluster, now, restore.conditions),
+                *conditions.stamp_conditions(cluster, now, [*restore.conditions, *sharing]),
             ],
         }
     )

@@ -47,12 +47,19 @@ class AdmissionLookup(Enum):
     """The StorageClasses and volumes of pools with ``storage.encryption`` are known to encrypt."""
     ZONES = auto()
     """The ``zones`` of each pool include the zones of its volumes."""
+    SHARING = auto()
+    """Newly allowed namespaces have entries in ``tenants``, unless the cluster is recreated on its volumes."""
 
 
 LOOKUPS: Final[Mapping[str, tuple[AdmissionLookup, ...]]] = {
     "Topic": (AdmissionLookup.SCHEMA,),
     "ReplayJob": (AdmissionLookup.EXPRESSIONS,),
-    "MessagingCluster": (AdmissionLookup.POD_TEMPLATES, AdmissionLookup.ENCRYPTION, AdmissionLookup.ZONES),
+    "MessagingCluster": (
+        AdmissionLookup.POD_TEMPLATES,
+        AdmissionLookup.ENCRYPTION,
+        AdmissionLookup.ZONES,
+        AdmissionLookup.SHARING,
+    ),
 }
 
 

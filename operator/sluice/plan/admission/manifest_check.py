@@ -48,6 +48,7 @@ from sluice.plan.replay.planning.expression_checks import (
 )
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.tenant.prefixes import fold_topic_name
+from sluice.plan.tenant.sharing import explain_new_sharing
 from sluice.plan.topic.unconfirmed_changes import warn_of_more_partitions
 from sluice.plan.user.renames import explain_other_credentials
 from sluice.schema.schema import Schema
@@ -291,6 +292,9 @@ class ManifestChange:
                 return _mark_unchecked(find_unchecked_encryption(body, old))
             case AdmissionLookup.ZONES:
                 return _mark_unchecked(find_unchecked_zones(body, old))
+            case AdmissionLookup.SHARING:
+                why = explain_new_sharing(body, old)
+                return _rate([why] if why else [], [])
             case _:
                 assert_never(lookup)
 

@@ -6,7 +6,7 @@ from typing import Final
 from sluice.api.body import Body, spec_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import Cluster, InvalidSpecError, key_of, parse
-from sluice.plan.ownership import allows_namespace
+from sluice.plan.ownership import EVERY_NAMESPACE, allows_namespace
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import names_used
 from sluice.plan.text import format_count, join_some
@@ -45,20 +45,51 @@ def warn_of_tenant_changes(body: Body, old: Body | None, objects: Iterable[Body]
     tenants = spec_of(body).get("tenants")
     if not tenants or tenants == spec_of(old or {}).get("tenants"):
         return []
+    cluster = _parse_cluster(body)
+    if cluster is None:
+        return []
+    allowed = [one for one in objects if allows_namespace(cluster, one["metadata"]["namespace"])]
+    return [
+        *_warn_of_unallowed_tenants(cluster),
+        *_warn_of_narrower_wildcards(cluster, _parse_cluster(old) if old else None, allowed),
+        *_warn_of_offenders(cluster, allowed),
+    ]
+
+
+def _parse_cluster(body: Body) -> Cluster | None:
     # An object that isn't stored yet may lack uid and creationTimestamp.
     metadata = {"uid": "", **body["metadata"], "creationTimestamp": "1970-01-01T00:00:00Z"}
     try:
-        cluster: Cluster = parse({**body, "metadata": metadata})
+        return parse({**body, "metadata": metadata})
     except InvalidSpecError:
-        return []
-    return [*_warn_of_unallowed_tenants(cluster), *_warn_of_offenders(cluster, objects)]
+        return None
 
 
 def _warn_of_unallowed_tenants(cluster: Cluster) -> Iterator[str]:
-    if shut := [tenant.namespace for tenant in cluster.spec.tenants if not allows_namespace(cluster, tenant.namespace)]:
+    listed = [tenant.namespace for tenant in cluster.spec.tenants if tenant.namespace != EVERY_NAMESPACE]
+    if shut := [namespace for namespace in listed if not allows_namespace(cluster, namespace)]:
         yield (
-            f"spec.tenants lists {join_some(shut)}, which spec.allowedNamespaces doesn't allow. The prefixes are "
+            f"spec.tenants lists {join_some(shut)}, which spec.allowedNamespaces doesn't allow. Any prefixes are "
             "reserved, but the tenant's objects are rejected until you add its namespace to spec.allowedNamespaces"
+        )
+
+
+def _warn_of_narrower_wildcards(cluster: Cluster, previous: Cluster | None, objects: Iterable[Body]) -> Iterator[str]:
+    """A warning about the Users whose ``*`` remains valid under ``allNames``, but covers fewer names than before."""
+    tenancy, before = Tenancy(cluster), Tenancy(previous) if previous else None
+    users, lost = [], set[str]()
+    for body in objects:
+        namespace = body["metadata"]["namespace"]
+        limits, old = tenancy.of(namespace), before.of(namespace) if before else None
+        if limits is None or not any(map(limits.is_shorthand, limits.list_names(body))):
+            continue
+        if closed := limits.closed - (old.closed if old else set()):
+            users.append(str(key_of(body)))
+            lost |= closed
+    if users:
+        yield (
+            f"the ACLs for * of {join_some(users, _NAMED)} no longer cover names that begin with "
+            f"{join_some(sorted(map(repr, lost)))}. Clients that use such names lose access to them immediately"
         )
 
 
@@ -67,13 +98,10 @@ def _warn_of_offenders(cluster: Cluster, objects: Iterable[Body]) -> Iterator[st
     tenancy = Tenancy(cluster)
     offenders = []
     for body in objects:
-        namespace = body["metadata"]["namespace"]
-        if not allows_namespace(cluster, namespace):
-            continue
-        limits = tenancy.of(namespace)
+        limits = tenancy.of(body["metadata"]["namespace"])
         if limits is not None and (names := limits.outside(body)):
             offenders.append((key_of(body), names))
-    offenders.sort(key=lambda pair: not any(name.operation for name in pair[1]))  # ACLs first: clients notice those
+    offenders.sort(key=lambda pair: pair[0].kind != "User")  # Users first: clients notice those
     for key, names in offenders[:_NAMED]:
         used = join_some(list(dict.fromkeys(map(str, names))))
         yield f"{key} uses {used}, which spec.tenants doesn't allow for its namespace"

@@ -272,6 +272,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.LOG_LEVELS_PENDING: Advice(Severity.NOTE, "nothing, but some nodes may still use their previous log levels"),
     Reason.LOG_LEVELS_IGNORED: Advice(Severity.WARNING, "nothing, but some nodes don't use the log levels in the spec"),
     Reason.OPEN_LISTENERS_PENDING: Advice(Severity.WARNING, "the clients of a new listener without authentication"),
+    Reason.SHARED_WITHOUT_TENANTS: Advice(Severity.WARNING, "nothing, but teams can access each other's topics"),
     Reason.PRINCIPAL_WITHOUT_USER: Advice(
         Severity.WARNING, "nothing, but the revoke command and spec.tenants have no effect on these principals"
     ),
@@ -339,7 +340,7 @@ _PROBLEM_TESTS: Final[Mapping[str, Callable[[Body, Body], bool]]] = {
     **dict.fromkeys(("Readable", "BucketSuitable", "Locked"), lambda own, _: own["status"] == "False"),
     **dict.fromkeys(("PrincipalsManaged", "QuorumSpread", "PartitionsSpread"), lambda _own, _ready: True),
     **dict.fromkeys(("LogLevelsApplied", "OpenListenersSupported"), lambda own, _: own["status"] != "True"),
-    "BootstrapServicesReady": lambda own, _: own["status"] == "False",
+    **dict.fromkeys(("BootstrapServicesReady", "TenantsListed"), lambda own, _: own["status"] == "False"),
 }
 """By a condition's type, whether that condition needs a diagnosis. Each test also gets the ``Ready`` condition, so that
 it can skip a reason that is reported there already."""

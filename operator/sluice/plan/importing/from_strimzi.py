@@ -167,7 +167,7 @@ def _refer_to(home: str, draft: _Draft, *, is_allowed: bool) -> None:
     draft.body["spec"]["clusterRef"]["namespace"] = home
     namespace = draft.body["metadata"].get("namespace")
     if namespace is not None and not is_allowed:
-        draft.notes.append(f"the cluster must list namespace {namespace} in spec.allowedNamespaces")
+        draft.notes.append(f"the cluster must list namespace {namespace} in spec.allowedNamespaces and spec.tenants")
 
 
 def _drop_duplicates(drafts: Sequence[_Draft], conversion: Conversion) -> Iterator[_Draft]:

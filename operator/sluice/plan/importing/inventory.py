@@ -113,7 +113,7 @@ def with_owners(inventory: Inventory, cluster: Cluster, objects: Mapping[str, It
             for name, key in sorted(find_owners(by_key.values(), cluster).items())
             if key.namespace != cluster.namespace
         }
-    tenants = {prefix: tenant.namespace for tenant in cluster.spec.tenants for prefix in tenant.prefixes}
+    tenants = {prefix: tenant.namespace for tenant in cluster.spec.tenants for prefix in tenant.prefixes or ()}
     return inventory.model_copy(update={"owners": elsewhere, "tenants": tenants})
 
 

@@ -1,7 +1,7 @@
 """The names in Kafka that a namespace may use in a cluster with tenants.
 
-A tenant has those that begin with its prefixes. Another namespace has those that are no tenant's. The cluster's own
-namespace has all, since people who may write there may also change the list.
+A tenant has those that begin with its prefixes. A namespace with ``allNames``, or without an entry, has those that are
+no tenant's. The cluster's own namespace has all, since people who may write there may also change the list.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -20,6 +20,9 @@ from sluice.plan.text import join_some
 
 RESERVED: Final[Mapping[str, str]] = dict.fromkeys(RESERVED_TOPICS, "Kafka or Sluice")
 """Names under these have the offsets, replays and audit log of all tenants."""
+_READING: Final = (Operation.READ, Operation.DESCRIBE)
+_BEYOND_READING: Final = ("Write", "Create", "Delete", "Alter", "DescribeConfigs", "AlterConfigs")
+"""The other operations on a topic."""
 
 
 class _OwnedPrefix(NamedTuple):
@@ -40,22 +43,45 @@ class TenantLimits:
     A name that is under the prefixes of two tenants, which admission refuses, is neither's.
 
     Attributes:
-        own: the namespace's prefixes; only the empty one if it is no tenant.
+        own: the namespace's prefixes; only the empty one if it has none.
+        reads: the prefixes of other topics that it may read.
         foreign: the prefixes that it may not use, each with its owner.
     """
 
     def __init__(self, cluster: Cluster, namespace: str) -> None:
         tenants = cluster.spec.tenants
         self._cluster, self._namespace = cluster.key, namespace
-        self.own = next((tuple(tenant.prefixes) for tenant in tenants if tenant.namespace == namespace), ("",))
+        entries = {tenant.namespace: tenant for tenant in tenants}
+        entry = entries.get(namespace) or entries.get("*")
+        self.own = tuple(entry.prefixes) if entry and entry.prefixes else ("",)
+        self.reads = tuple(entry.reads or ()) if entry else ()
+        self._has_all_names = bool(entry and entry.all_names)
         others = (tenant for tenant in tenants if tenant.namespace != namespace)
-        self.foreign = {prefix: f"tenant {other.namespace}" for other in others for prefix in other.prefixes}
+        self.foreign = {prefix: f"tenant {other.namespace}" for other in others for prefix in other.prefixes or ()}
         self.foreign.update(RESERVED)
 
     def allows(self, name: UsedName) -> bool:
         """Whether the namespace may use this name; for a prefix, all names that begin with it."""
+        if name.operation in _READING and self.may_read(name):
+            return True
         is_own = name.noun is not NameKind.CLUSTER and name.text.startswith(self.own)
         return is_own and not self.find_foreign_prefixes(name)
+
+    def may_read(self, name: UsedName) -> bool:
+        """Whether the tenant's ``reads`` covers this name."""
+        return name.noun is NameKind.TOPIC and name.text.startswith(self.reads)
+
+    def is_shorthand(self, name: UsedName) -> bool:
+        """Whether this is an ACL's ``*`` under ``allNames``, which means the names that `narrow_acls` leaves."""
+        if not (self._has_all_names and name.prefix and not name.text):
+            return False
+        # The denial of a closed prefix would also deny the part of it that may be read.
+        return name.noun is not NameKind.TOPIC or not any(part.startswith(tuple(self.closed)) for part in self.reads)
+
+    @cached_property
+    def closed(self) -> set[str]:
+        """The foreign prefixes that ``reads`` doesn't cover completely."""
+        return {prefix for prefix in self.foreign if not prefix.startswith(self.reads)}
 
     def find_foreign_prefixes(self, name: UsedName) -> list[str]:
         """The prefixes of other tenants, or reserved ones, that overlap with this name or prefix."""
@@ -74,7 +100,11 @@ class TenantLimits:
 
     def outside(self, body: Body) -> list[UsedName]:
         """The Kafka names in an object that its namespace may not use in this cluster."""
-        return [name for cluster, name in names_used(body) if cluster == self._cluster and not self.allows(name)]
+        return [name for name in self.list_names(body) if not self.allows(name) and not self.is_shorthand(name)]
+
+    def list_names(self, body: Body) -> list[UsedName]:
+        """The Kafka names that an object uses in this cluster."""
+        return [name for cluster, name in names_used(body) if cluster == self._cluster]
 
     def explain_refusal(self, name: UsedName) -> str:
         """The reason that the namespace may not use a name, with the remedy."""
@@ -84,6 +114,12 @@ class TenantLimits:
                 f" namespace {self._cluster.namespace}"
             )
         subject = f"{name} ({name.field})"
+        if self.may_read(name):
+            return (
+                f"{subject} is shared with namespace {self._namespace} only for reading, by spec.tenants of"
+                f" {self._cluster}. That allows ACLs for Read and Describe, consumer groups, and copies that don't read"
+                " an archive. For anything else, ask the topic's owner"
+            )
         if not name.text.startswith(self.own):
             remedy = "an ACL with pattern: Prefixed and a name" if name.prefix else "a name"
             return (
@@ -144,11 +180,11 @@ class Tenancy:
 
 
 def explain_refused_external(cluster: Cluster, namespace: str, spec: UserSpec) -> str | None:
-    """The reason to refuse ``authentication: External`` for a namespace that is neither a tenant nor the cluster's.
+    """The reason to refuse ``authentication: External`` for a namespace that has no prefixes and isn't the cluster's.
 
     Kafka may have no trace of such a principal, though its clients work. Quotas and Deny rules would bind them.
     """
-    trusted = {cluster.namespace, *(tenant.namespace for tenant in cluster.spec.tenants)}
+    trusted = {cluster.namespace, *(tenant.namespace for tenant in cluster.spec.tenants if tenant.prefixes)}
     if spec.authentication is not AuthenticationType.EXTERNAL or namespace in trusted:
         return None
     return (
@@ -160,7 +196,7 @@ def explain_refused_external(cluster: Cluster, namespace: str, spec: UserSpec) -
 
 def describe_overlaps(tenants: Sequence[Tenant]) -> Iterator[str]:
     """A refusal for each prefix in ``spec.tenants`` that begins with another tenant's prefix, or a reserved one."""
-    owned = [_OwnedPrefix(prefix, f"tenant {tenant.namespace}") for tenant in tenants for prefix in tenant.prefixes]
+    owned = [_OwnedPrefix(prefix, f"tenant {one.namespace}") for one in tenants for prefix in one.prefixes or ()]
     owned += [_OwnedPrefix(prefix, owner) for prefix, owner in RESERVED.items()]
     # In sorted order, a prefix comes right before those that begin with it.
     owned.sort(key=lambda entry: (fold_topic_name(entry.prefix), entry))
@@ -187,7 +223,7 @@ def narrow_acls(acls: Iterable[AclBinding], limits: TenantLimits | None) -> set[
     """
     if limits is None:
         return set(acls)
-    parts = {part for acl in acls for part in _parts(acl, limits)}
+    parts = {part for acl in acls for part in (*_parts(acl, limits), *_reading_parts(acl, limits))}
     # All includes AlterConfigs, which reaches other names: see `names_allowed_by`.
     return parts | {
         acl._replace(operation=Operation.ALTER_CONFIGS.value, permission=Permission.DENY.value)
@@ -213,10 +249,24 @@ def _parts(acl: AclBinding, limits: TenantLimits) -> Iterator[AclBinding]:
     elif not any(name.text.startswith(prefix) for prefix in limits.foreign):
         # The ACL's prefix is the namespace's own, but it covers foreign prefixes, so deny those.
         yield acl
-        denial = acl._replace(
-            pattern=PatternType.PREFIXED.value,
-            host="*",
-            operation=Operation.ALL.value,
-            permission=Permission.DENY.value,
-        )
-        yield from (denial._replace(name=prefix) for prefix in limits.find_foreign_prefixes(name))
+        denial = acl._replace(pattern=PatternType.PREFIXED.value, host="*", permission=Permission.DENY.value)
+        for prefix in limits.find_foreign_prefixes(name):
+            # Kafka has no exceptions to a denial, so reading is spared only if the whole prefix may be read.
+            is_readable = name.noun is NameKind.TOPIC and prefix not in limits.closed
+            operations = _BEYOND_READING if is_readable else (Operation.ALL.value,)
+            yield from (denial._replace(name=prefix, operation=operation) for operation in operations)
+
+
+def _reading_parts(acl: AclBinding, limits: TenantLimits) -> Iterator[AclBinding]:
+    """The ACLs that keep what ``acl`` allows within the tenant's ``reads``, if it also allows more."""
+    name = names_allowed_by(acl.resource, acl.name, acl.pattern, acl.operation)
+    if acl.permission == Permission.DENY or name is None or name.noun is not NameKind.TOPIC or limits.allows(name):
+        return
+    reading = acl._replace(operation=Operation.READ.value) if acl.operation == Operation.ALL else acl
+    if reading.operation not in _READING:
+        return
+    if limits.may_read(name):
+        yield reading
+    elif name.prefix:
+        covered = (prefix for prefix in limits.reads if prefix.startswith(name.text))
+        yield from (reading._replace(name=prefix, pattern=PatternType.PREFIXED.value) for prefix in covered)

@@ -35,7 +35,7 @@ class UsedName:
         text: its name; with ``prefix``, the beginning of many names.
         field: the place in the object.
         prefix: it stands for all names that begin with ``text``, which is empty for ``*``.
-        operation: the permission that an ACL gives on it.
+        operation: the permission that an ACL gives on it; also ``Read`` if the object only reads the topic.
     """
 
     noun: NameKind
@@ -59,12 +59,14 @@ class NameField:
         path: keys from the spec down; lists on the way are gone through.
         or_own: the object's own name counts if the field isn't set.
         in_target: the name is one of the cluster that ``target.clusterRef`` names, if that is set.
+        is_read: the object only reads the topic, or its offsets.
     """
 
     noun: NameKind
     path: str
     or_own: bool = False
     in_target: bool = False
+    is_read: bool = False
 
 
 FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
@@ -80,7 +82,7 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
     ),
     "ConsumerGroup": (
         NameField(NameKind.GROUP, "groupId", or_own=True),
-        NameField(NameKind.TOPIC, "topics"),
+        NameField(NameKind.TOPIC, "topics", is_read=True),
         NameField(NameKind.TOPIC, "deadLetters.topic"),
     ),
     "User": (NameField(NameKind.PRINCIPAL, "userName", or_own=True),),
@@ -88,23 +90,23 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
     "Erasure": (NameField(NameKind.TOPIC, "topic"),),
     "Archive": (NameField(NameKind.TOPIC, "topics.names"), NameField(NameKind.TOPIC, "topics.connectOffsets")),
     "ReplayJob": (
-        NameField(NameKind.TOPIC, "source.topic"),
-        NameField(NameKind.TOPIC, "source.topics.topic"),
+        NameField(NameKind.TOPIC, "source.topic", is_read=True),
+        NameField(NameKind.TOPIC, "source.topics.topic", is_read=True),
         *(
             NameField(NameKind.GROUP, f"source.{part}.{bound}.snapshotAt.group")
             for part in ("range", "range.overrides", "topics")
             for bound in ("from", "to")
         ),
-        NameField(NameKind.TOPIC, "target.topics.source"),
+        NameField(NameKind.TOPIC, "target.topics.source", is_read=True),
         NameField(NameKind.TOPIC, "target.topic", in_target=True),
         NameField(NameKind.TOPIC, "target.topics.topic", in_target=True),
         NameField(NameKind.TOPIC, "validation.deadLetterTopic", in_target=True),
         NameField(NameKind.GROUP, "pace.holdWhile.consumerGroup.group", in_target=True),
-        NameField(NameKind.TOPIC, "pace.holdWhile.consumerGroup.topics", in_target=True),
+        NameField(NameKind.TOPIC, "pace.holdWhile.consumerGroup.topics", in_target=True, is_read=True),
         NameField(NameKind.TOPIC, "redrive.topics.origin"),
         NameField(NameKind.TOPIC, "redrive.topics.target"),
         NameField(NameKind.GROUP, "rewind.group"),
-        NameField(NameKind.TOPIC, "rewind.topics.topic"),
+        NameField(NameKind.TOPIC, "rewind.topics.topic", is_read=True),
     ),
 }
 """Fields with names, by kind. A new kind or field joins here; a test finds those that are missing."""
@@ -133,11 +135,15 @@ def names_used(body: Body) -> Iterator[tuple[Key, UsedName]]:
 
 def _list_names_in_field(body: Body, spec: Body, field: NameField) -> Iterator[UsedName]:
     texts = list(_texts(spec, field.path.split(".")))
+    # Redrives and dismissals change which dead letters are waiting, and an archive has records that Kafka has deleted.
+    source = spec.get("source") or {}
+    is_owners_job = field.path.startswith("source.") and (spec.get("mode", "Copy") != "Copy" or "archive" in source)
+    operation = Operation.READ.value if field.is_read and not is_owners_job else ""
     for text in texts:
         # Any tenant's topic may wait for an archive's writer.
         is_archive_writer = field.path.endswith("untilConsumedBy.groups") and text.startswith(WRITER_GROUPS)
         if not is_archive_writer:
-            yield UsedName(field.noun, text, f"spec.{field.path}")
+            yield UsedName(field.noun, text, f"spec.{field.path}", operation=operation)
     if field.or_own and not texts:
         yield UsedName(field.noun, body["metadata"]["name"], f"metadata.name, or spec.{field.path}")
 

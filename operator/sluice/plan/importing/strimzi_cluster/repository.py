@@ -103,6 +103,11 @@ def _allow_other_namespaces(conversion: Conversion, home: str | None) -> None:
     if others := [name for name in list_namespaces(conversion.manifests) if name != home]:
         cluster_spec: dict[str, Any] = conversion.manifests[0]["spec"]
         cluster_spec["allowedNamespaces"] = others
+        cluster_spec["tenants"] = [{"namespace": name, "allNames": True} for name in others]
+        conversion.notes.append(
+            f"spec.tenants gives {name_items('namespace', others)} all names, but an ACL for * there doesn't cover"
+            " internal topics such as __consumer_offsets. To keep teams apart, replace allNames with prefixes"
+        )
 
 
 def _finish_field_report(kafka: StrimziFields, pools: Sequence[StrimziFields], report: FieldReport) -> None:

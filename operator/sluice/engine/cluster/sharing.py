@@ -1,0 +1,34 @@
+"""Admission of a MessagingCluster that is shared without entries in ``spec.tenants``."""
+
+import asyncio
+from typing import Final
+
+from sluice.api.body import Body, spec_of
+from sluice.kube.client import Kube
+from sluice.kube.errors import KubeError
+from sluice.manifests import labels, names
+from sluice.plan.tenant.sharing import explain_new_sharing
+
+_SECONDS: Final = 2.0
+
+
+async def check_sharing(kube: Kube, body: Body, old: Body | None) -> list[str]:
+    """Return the refusals. A cluster that is recreated on its volumes is admitted with its old manifest."""
+    why = explain_new_sharing(body, old)
+    if why is None:
+        return []
+    if old is not None or "external" in spec_of(body):
+        return [why]
+    try:
+        async with asyncio.timeout(_SECONDS):
+            has_existed = await _has_existed(kube, body["metadata"]["namespace"], body["metadata"]["name"])
+    except KubeError, TimeoutError:
+        return []  # It may be a recovery, and the cluster's condition reports the missing entries.
+    return [] if has_existed else [why]
+
+
+async def _has_existed(kube: Kube, namespace: str, name: str) -> bool:
+    """Whether claims or the identity remain. After the loss of a namespace, only its Secrets are restored first."""
+    claims = await kube.list("v1", "PersistentVolumeClaim", namespace, {labels.CLUSTER: name})
+    identity = await kube.get("v1", "Secret", namespace, names.identity_secret(name))
+    return any(body and "deletionTimestamp" not in body["metadata"] for body in (*claims, identity))
