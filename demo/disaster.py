@@ -178,7 +178,7 @@ class Disaster:
         """Delete the namespace, and wait until its volumes are gone too."""
         with self.steps.step("Destroy the cluster") as step:
             claims, lost = self.space.list("persistentvolumeclaims"), self.space.list("secrets")
-            step.say(f"kubectl delete namespace {self.namespace}")
+            step.say(f"deleting the volumes that protect namespace {self.namespace}, and then the namespace")
             self.space.delete("namespace", self.namespace, timeout=PATIENCE)
             volumes = [claim["spec"]["volumeName"] for claim in claims]
             step.say("waiting until the volumes are deleted")

@@ -30,8 +30,8 @@ def kafka_version() -> str:
 def write_overlay(host: str) -> Path:
     """Write the overlay for this machine, and return its folder.
 
-    It sets where clients outside Kubernetes reach the nodes. It also makes their JVMs start sooner, which the
-    quickstart itself doesn't, since people copy it for brokers that carry load.
+    It sets where clients outside Kubernetes reach the nodes. It also makes their JVMs start sooner, and lets the
+    volumes be deleted with the namespace. The quickstart itself does neither, since people copy it for real brokers.
     """
     cluster = yaml.safe_load((QUICKSTART / "cluster.yaml").read_text())
     listeners = cluster["spec"]["listeners"]
@@ -40,6 +40,7 @@ def write_overlay(host: str) -> Path:
         {"op": "replace", "path": f"/spec/listeners/{index}/advertisedHost", "value": host}
     ]
     patch.append({"op": "add", "path": "/spec/nodePools/0/jvm/options", "value": [QUICK_START]})
+    patch.append({"op": "add", "path": "/spec/deletionPolicy", "value": "Delete"})
     OVERLAY.mkdir(parents=True, exist_ok=True)
     up = "../" * len(OVERLAY.relative_to(ROOT).parts)
     (OVERLAY / "kustomization.yaml").write_text(

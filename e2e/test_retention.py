@@ -82,7 +82,8 @@ def test_a_hold_prevents_the_deletion_of_records_topic_cluster_and_namespaces_un
     assert not tried(lambda: admin.delete_topics(["evidence"]))
     home = classified.space
     # The API server learns of its policy within seconds; the cluster is shared, so it is asked in a dry run first.
-    wait_until(lambda: home.attempt("delete", "namespace", home.namespace, "--dry-run=server").returncode != 0, "held")
+    dry_run = ("delete", "namespace", home.namespace, "--dry-run=server")
+    wait_until(lambda: "RetentionHold" in home.attempt(*dry_run).stderr, "held")
     for where, *what in (
         (home, "messagingcluster", classified.name),
         (home, "namespace", home.namespace),

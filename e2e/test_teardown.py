@@ -6,16 +6,17 @@ from harness.scenarios import objects
 from harness.scenarios.cluster import KafkaCluster, numbered
 from harness.scenarios.environment import Environment
 from harness.scenarios.kubectl import Kubectl
-from harness.scenarios.teardown import POOLS, fill_namespace
+from harness.scenarios.teardown import POOLS, fill_namespace, give_up_volumes
 from harness.waiting import PATIENCE
 
 
 @pytest.mark.parametrize("state", POOLS)
-def test_a_namespace_that_contains_every_kind_of_object_can_be_deleted(
+def test_a_namespace_that_contains_every_kind_of_object_can_be_deleted_once_its_volumes_are_given_up(
     state: str, environment: Environment, space: Kubectl
 ) -> None:
     fill_namespace(environment, space, state)
-    environment.kubectl.delete("namespace", space.namespace, wait=False)
+    give_up_volumes(space)
+    space.run("delete", "namespace", space.namespace, "--wait=false")
     environment.kubectl.wait_gone("namespace", space.namespace)
 
 

@@ -17,7 +17,7 @@ from bench.production.soak_servers import ACCESS_KEYS, AUDIENCE, CLIENT_ID, Soak
 from harness.scenarios import kafka, objects
 from harness.scenarios.cluster import KafkaCluster
 from harness.scenarios.environment import Environment
-from harness.scenarios.kubectl import Body
+from harness.scenarios.kubectl import Body, KubectlError
 from harness.tls import company_pki
 from harness.waiting import PATIENCE, wait_until
 from sluice.archive.keys.root_keys import compute_fingerprint
@@ -327,10 +327,11 @@ class Scene:
         )
 
         def delete() -> bool:
-            return (
-                kubectl.attempt("delete", "namespace", self.space.name, "--ignore-not-found", "--wait=false").returncode
-                == 0
-            )
+            try:
+                kubectl.delete("namespace", self.space.name, wait=False)
+            except KubectlError:
+                return False
+            return True
 
         await asyncio.to_thread(wait_until, delete, "the holds let the namespace go", every=2)
         await asyncio.to_thread(kubectl.wait_gone, "namespace", self.space.name)

@@ -10,7 +10,7 @@ from harness.scenarios.cluster import KafkaCluster
 from harness.scenarios.environment import Environment
 from harness.scenarios.kubectl import Kubectl
 from harness.scenarios.replays import begin_slow_replay
-from harness.scenarios.teardown import fill_namespace
+from harness.scenarios.teardown import fill_namespace, give_up_volumes
 from harness.waiting import PATIENCE
 
 
@@ -29,6 +29,7 @@ def deletion_seconds(environment: Environment, state: str) -> float:
     """The time from ``kubectl delete namespace`` until the namespace is deleted, with Kafka in ``state``."""
     with _namespace(environment) as space:
         fill_namespace(environment, space, state)
+        give_up_volumes(space)
         begun = time.monotonic()
     return round(time.monotonic() - begun, 1)
 

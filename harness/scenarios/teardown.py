@@ -2,10 +2,12 @@
 
 from typing import Final
 
+from harness.local_kubernetes.marks import RETAINS_VOLUMES
 from harness.scenarios import objects
 from harness.scenarios.cluster import KafkaCluster, numbered
 from harness.scenarios.environment import Environment
 from harness.scenarios.kubectl import Body, Kubectl
+from harness.waiting import wait_until
 
 POOLS: Final = {
     # Nodes that go side by side, though a broker that shuts down wants to tell a controller.
@@ -35,6 +37,14 @@ def fill_namespace(environment: Environment, space: Kubectl, state: str) -> None
     space.wait("replayjob", "copy", _moves)
     if state == "dead":
         _kill_kafka_for_good(space)
+
+
+def give_up_volumes(space: Kubectl) -> None:
+    """Do what the refusal of the namespace's deletion says, and wait until Kubernetes would delete the namespace."""
+    dry_run = ("delete", "namespace", space.namespace, "--dry-run=server")
+    wait_until(lambda: RETAINS_VOLUMES in space.attempt(*dry_run).stderr, "the volumes protect their namespace")
+    space.run("patch", "messagingcluster", "doomed", "--type=merge", '--patch={"spec":{"deletionPolicy":"Delete"}}')
+    wait_until(lambda: space.attempt(*dry_run).returncode == 0, "the namespace can be deleted")
 
 
 def _moves(body: Body | None) -> bool:

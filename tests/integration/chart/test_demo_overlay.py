@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import pytest
 import yaml
@@ -19,12 +20,15 @@ def test_the_overlay_is_the_quickstart_with_the_address_of_the_host(
     for name in ("QUICKSTART", "OVERLAY", "ROOT"):
         monkeypatch.setattr(quickstart, name, tmp_path / getattr(quickstart, name).relative_to(quickstart.ROOT))
 
-    def built(folder: Path) -> list[object]:
+    def built(folder: Path) -> list[Any]:
         command = [str(binaries.kubectl()), "kustomize", str(folder)]
         text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
         return list(yaml.safe_load_all(text.replace("advertisedHost: 127.0.0.1", "advertisedHost: unset")))
 
-    overlaid = str(built(quickstart.write_overlay("10.244.0.1")))
+    bodies = built(quickstart.write_overlay("10.244.0.1"))
+    [cluster] = [body for body in bodies if body["kind"] == "MessagingCluster"]
+    assert cluster["spec"].pop("deletionPolicy") == "Delete", "one command deletes the demo's namespace"
+    overlaid = str(bodies)
     assert "unset" not in overlaid
     plain = str(built(quickstart.QUICKSTART)).replace("unset", "10.244.0.1")
     assert overlaid == plain.replace("'heap': '320m'", f"'heap': '320m', 'options': ['{QUICK_START}']")

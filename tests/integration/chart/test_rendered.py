@@ -26,6 +26,8 @@ from sluice.versions import KAFKA_VERSIONS
 GOLDEN = Path(__file__).parent / "golden"
 
 LISTED: Values = {"watchNamespaces": ["chart-a", "chart-b"]}
+PROMETHEUS = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}}
+SCRAPED: Values = {"networkPolicy": {"metricsPeers": [PROMETHEUS]}}
 FULL: Values = LISTED | {
     "replicas": 2,
     "image": {"repository": "registry.example/sluice", "tag": "1.2.3", "pullPolicy": "Always"},
@@ -269,7 +271,7 @@ def test_without_a_list_of_namespaces_roles_exist_only_in_the_release_namespace(
 def test_monitors_and_rules_are_created_in_each_namespace_for_a_prometheus_limited_to_one_namespace(helm: Helm) -> None:
     """As on OpenShift, where `namespace` is always the monitor's own, and rules see nothing else."""
     metrics: dict[str, Any] = {"podMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}}
-    bodies = helm.render({"metrics": {**metrics, "clusterNamespaces": ["payments", "orders"]}})
+    bodies = helm.render(SCRAPED | {"metrics": {**metrics, "clusterNamespaces": ["payments", "orders"]}})
     monitors = of_kind(bodies, "PodMonitor")
     assert [monitor["metadata"]["namespace"] for monitor in monitors] == ["payments", "orders"]
     assert all("namespaceSelector" not in monitor["spec"] for monitor in monitors)
@@ -399,6 +401,30 @@ def test_open_listeners_are_forbidden_only_on_request(helm: Helm, value: bool, i
     assert settings.allow_open_listeners is is_allowed
 
 
+def test_by_default_only_the_webhook_of_the_operator_can_be_reached(helm: Helm) -> None:
+    bodies = helm.render({"webhook": {"port": 9443}})
+    policy = the(bodies, "NetworkPolicy", "sluice")["spec"]
+    assert policy["podSelector"] == the(bodies, "Deployment", "sluice")["spec"]["selector"]
+    assert policy["policyTypes"] == ["Ingress"]
+    assert policy["ingress"] == [{"ports": [{"port": 9443}]}]
+
+
+def test_the_metrics_peers_reach_the_operators_metrics(helm: Helm) -> None:
+    policy = the(helm.render(SCRAPED), "NetworkPolicy", "sluice")["spec"]
+    assert policy["ingress"] == [{"ports": [{"port": 8443}]}, {"ports": [{"port": 8080}], "from": [PROMETHEUS]}]
+
+
+def test_the_operator_gets_the_metrics_peers_for_kafka_nodes_even_without_a_policy_of_its_own(helm: Helm) -> None:
+    [container] = operator_pod(helm, {"networkPolicy": {"enabled": False, "metricsPeers": [PROMETHEUS]}})["containers"]
+    settings = Settings.from_environment({entry["name"]: entry.get("value", "chart") for entry in container["env"]})
+    assert [peer.given() for peer in settings.metrics_peers] == [PROMETHEUS]
+
+
+def test_alerts_and_dashboards_need_no_metrics_peers(helm: Helm) -> None:
+    bodies = helm.render({"metrics": {"prometheusRule": {"enabled": True}, "dashboards": {"enabled": True}}})
+    assert of_kind(bodies, "PrometheusRule")
+
+
 def test_on_the_host_network_the_operator_uses_other_ports_resolves_services_and_is_allowed_by_address(
     helm: Helm,
 ) -> None:
@@ -469,6 +495,10 @@ def test_crds_and_user_roles_can_be_turned_off(helm: Helm) -> None:
         ({"replays": {"resources": {"requests": {"cpu": 2}, "limits": {"cpu": "1500m"}}}}, "cpu is above its limit"),
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.1"}}]}}, "cidr"),
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.0/33"}}]}}, "cidr"),
+        ({"networkPolicy": {"metricsPeers": [{"cidr": "10.0.0.0/16"}]}}, "metricsPeers"),
+        ({"metrics": {"serviceMonitor": {"enabled": True}}}, "serviceMonitor.enabled is set.*metricsPeers"),
+        ({"metrics": {"podMonitor": {"enabled": True}}}, "podMonitor.enabled is set.*metricsPeers"),
+        ({"metrics": {"annotations": {"scrape": "yes"}}}, "annotations is set.*metricsPeers"),
         ({"allowOpenListeners": "no"}, "allowOpenListeners"),
         ({"logLevel": "LOUD"}, "logLevel"),
         ({"tracing": {"endpoint": "collector:4317"}}, "endpoint"),

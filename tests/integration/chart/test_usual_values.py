@@ -12,7 +12,7 @@ EVERY_OBJECT = {
     "replicas": 2,
     "watchNamespaces": ["shop"],
     "crds": {"install": False},
-    "networkPolicy": {"enabled": True},
+    "networkPolicy": {"metricsPeers": [{"namespaceSelector": {}}]},
     "metrics": {name: {"enabled": True} for name in ("serviceMonitor", "podMonitor", "prometheusRule", "dashboards")},
 }
 SELECTOR_LABELS = {

@@ -44,6 +44,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.plan.hold.deletion_guard import POLICY
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.kafka_types import AclBinding, NewTopic
 
@@ -229,6 +230,25 @@ async def test_the_kubernetes_objects_that_a_hold_protects_cannot_be_deleted(
     await eventually_equals(lambda: here.admin.describe_topics([topic]), {})
     for version, thing in reversed(things):
         await eventually(lambda version=version, thing=thing: _deleted(here, version, thing), f"{thing} may go")  # type: ignore[misc]
+
+
+async def test_a_namespace_with_a_retained_volume_can_be_deleted_only_after_the_volume(
+    here: World, kubeconfig: Path, policies: None
+) -> None:
+    marks = {"app.kubernetes.io/managed-by": "sluice", "sluice.dev/cluster": "gone"}
+    meta = {"name": "data", "namespace": here.namespace, "labels": marks}
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "disk"}
+    await here.kube.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec})
+    namespace = Key("Namespace", "", here.namespace)
+
+    assert await here.reconcilers["RetentionHold"].reconcile([POLICY]) == {}
+    await eventually(lambda: _protected(kubeconfig, here.namespace), "the policy is in effect")
+    command = (await refused(here, "v1", namespace)).partition("run: kubectl ")[2].split()
+    assert command[:4] == ["-n", here.namespace, "delete", "pvc"]
+
+    await asyncio.to_thread(subprocess.run, [binaries.kubectl(), f"--kubeconfig={kubeconfig}", *command], check=True)
+    assert await here.reconcilers["RetentionHold"].reconcile([POLICY]) == {}
+    await eventually(lambda: _deleted(here, "v1", namespace), "the namespace can be deleted")
 
 
 async def test_a_topic_is_not_deleted_while_its_hold_exists_in_kafka_but_not_in_kubernetes(

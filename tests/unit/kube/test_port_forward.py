@@ -10,8 +10,16 @@ from aiohttp.test_utils import TestServer
 from kubernetes.aio.client.configuration import Configuration
 
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
-from sluice.kube.port_forward import forward_port
+from sluice.kube.errors import ForbiddenError, UnavailableError
+from sluice.kube.port_forward import fetch_pod_page, forward_port
+
+RESPONSES = {
+    "sized": b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nup 1\n",
+    "chunked": b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nup\r\n3\r\n 1\n\r\n0\r\n\r\n",
+    "cut": b"HTTP/1.1 200 OK\r\nContent-Length: 50\r\n\r\nup 1\n",
+    "failing": b"HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n",
+}
+"""The HTTP responses of pods, by the pods' names."""
 
 
 @pytest.fixture
@@ -33,6 +41,10 @@ async def address(requests: list[web.Request]) -> AsyncIterator[str]:
             await stream.send_bytes(channel + int(request.query["ports"]).to_bytes(2, "little"))
         if request.match_info["pod"] == "deaf":
             await stream.send_bytes(b"\1connection refused")
+        if response := RESPONSES.get(request.match_info["pod"]):
+            assert (await stream.receive_bytes()).startswith(b"\0GET /metrics HTTP/1.1\r\n")
+            await stream.send_bytes(b"\0" + response)
+            return stream
         async for message in stream:
             await stream.send_bytes(message.data)
         return stream
@@ -78,3 +90,14 @@ async def test_it_has_the_kubeconfigs_token_impersonation_and_proxy(address: str
     headers = requests[0].headers
     assert (headers["Host"], headers["Authorization"]) == ("127.0.0.1:1", "Bearer secret")
     assert (headers["Impersonate-User"], headers.getall("Impersonate-Group")) == ("ann", ["a", "b"])
+
+
+@pytest.mark.parametrize("pod", ["sized", "chunked"])
+async def test_a_page_is_read_through_a_tunnel(address: str, pod: str) -> None:
+    assert await fetch_pod_page(Kube(Configuration(host=address)), "shop", pod, 9404, "/metrics") == "up 1\n"
+
+
+@pytest.mark.parametrize(("pod", "why"), [("deaf", "connection refused"), ("cut", "no page"), ("failing", "no page")])
+async def test_a_missing_or_partial_page_is_an_error(address: str, pod: str, why: str) -> None:
+    with pytest.raises(UnavailableError, match=why):
+        await fetch_pod_page(Kube(Configuration(host=address)), "shop", pod, 9404, "/metrics")

@@ -209,3 +209,22 @@ def test_further_peers_of_the_operator_are_admitted_wherever_its_pods_are() -> N
     assert machines in internal["from"]
     assert machines in listeners["from"]
     assert clients not in internal["from"]
+
+
+def test_only_the_operator_and_the_listed_peers_may_read_the_metrics_of_nodes() -> None:
+    machines, prometheus = {"ipBlock": {"cidr": "10.0.0.0/16"}}, {"podSelector": {"matchLabels": {"app": "prometheus"}}}
+    anywhere = {"namespaceSelector": {}}
+    *_, metrics = pdb_and_network_policies.network_policy(
+        "demo",
+        "here",
+        operator_namespace="sluice-system",
+        metrics_peers=[NetworkPolicyPeer.model_validate(peer) for peer in (machines, prometheus, anywhere)],
+        client_ports=[9093],
+        client_peers=[],
+        allowed_namespaces=[],
+        owner=OWNER,
+    )["spec"]["ingress"]
+    home = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "sluice-system"}}}
+    operator = home | {"podSelector": {"matchLabels": {"app.kubernetes.io/name": "sluice"}}}
+    assert metrics["ports"] == [{"port": 9404, "protocol": "TCP"}]
+    assert metrics["from"] == [operator, machines, home | prometheus, anywhere]

@@ -4,6 +4,7 @@ from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.operations.cluster import DEATHS
 from harness.simulation.subjects.operations.moves import TOPIC
+from sluice.api.objects import Key
 
 _DAY = 86_400
 
@@ -53,6 +54,10 @@ class DataLoss(Subject):
         identity = server.peek("Secret", CLUSTER.namespace, f"{CLUSTER.name}-identity")
         promise = "volumes stay or go as deletionPolicy says"
         cluster.require(promise, bool(volumes) == bool(identity) == (policy == "Retain"), f"{len(volumes)} are left")
+        if volumes:
+            simulation.wait(5)
+            is_refused = simulation.delete(Key("Namespace", "", CLUSTER.namespace)) is None
+            cluster.require("a namespace with retained volumes can't be deleted", is_refused)
         if policy == "Delete":
             for part in (kafka.brokers, kafka.voters, kafka.topics, kafka.groups, kafka.default_config):
                 part.clear()

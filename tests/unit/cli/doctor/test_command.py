@@ -5,6 +5,7 @@ import tarfile
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from urllib.parse import parse_qsl
 
 import pytest
 
@@ -59,12 +60,12 @@ async def test_without_permissions_it_says_what_it_could_not_see_and_calls_nothi
 def test_missing_crds_are_not_blamed_on_permissions() -> None:
     hidden = {
         "Archive": FailedRead("list", "Archive", None, is_unknown_kind=True),
-        "Pod/proxy": FailedRead("get", "Pod/proxy", "demo"),
+        "Pod/portforward": FailedRead("create", "Pod/portforward", "demo"),
         "StorageClass": FailedRead("list", "StorageClass", None),
     }
     forbidden, unknown = diagnose_unread(KEY, hidden)
-    assert "get pods/proxy in namespace demo; list storageclasses." in forbidden.what
-    assert forbidden.next == "kubectl auth can-i get pods --subresource=proxy -n demo"
+    assert "create pods/portforward in namespace demo; list storageclasses." in forbidden.what
+    assert forbidden.next == "kubectl auth can-i create pods --subresource=portforward -n demo"
     assert "doesn't know archives.sluice.dev" in unknown.what
 
 
@@ -108,7 +109,9 @@ async def test_the_pod_of_an_archive_that_cannot_start_is_a_finding() -> None:
     assert [one.blocks for one in findings if one.reason == "ImagePullBackOff"] == ["this pod's work for Archive main"]
 
 
-async def test_partitions_that_take_no_writes_are_counted_by_the_nodes_that_answer() -> None:
+async def test_partitions_that_take_no_writes_are_counted_by_the_nodes_that_answer(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Each controller counts all that have no leader, and a broker those that it leads."""
     pages = {"a": (2, 1), "b": (2, 3), "c": None}
 
@@ -117,12 +120,14 @@ async def test_partitions_that_take_no_writes_are_counted_by_the_nodes_that_answ
             meta = {"namespace": "demo", "labels": {"sluice.dev/node-id": "0"}}
             return [{"metadata": {**meta, "name": name}, "spec": {}} for name in pages] if kind == "Pod" else []
 
-        async def fetch_pod_page(self, namespace: str, pod: str, port: int, page: str, query: Any) -> str:
-            assert (namespace, port, page) == ("demo", 9404, "metrics")
-            if (counts := pages[pod]) is None:
-                raise UnavailableError(503, "ServiceUnavailable", "no answer")
-            return "".join(f"{name} {count}\n" for (_, name), count in zip(query, counts, strict=True))
+    async def fetch_pod_page(_: object, namespace: str, pod: str, port: int, target: str) -> str:
+        path, _, query = target.partition("?")
+        assert (namespace, port, path) == ("demo", 9404, "/metrics")
+        if (counts := pages[pod]) is None:
+            raise UnavailableError(503, "ServiceUnavailable", "no answer")
+        return "".join(f"{name} {count}\n" for (_, name), count in zip(parse_qsl(query), counts, strict=True))
 
+    monkeypatch.setattr("sluice.cli.doctor.collect.fetch_pod_page", fetch_pod_page)
     seen = await DoctorCollector(Nodes(), KEY).collect()  # type: ignore[arg-type]
     assert seen.unwritable == UnwritableCounts(leaderless=2, below_min_isr=4)
 

@@ -7,6 +7,7 @@ import pytest
 from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
+from sluice.kube.errors import ForbiddenError
 from sluice.plan.hold.deletion_guard import find_hold_protected, find_protected
 from tests.unit.engine.hold.holds import put_hold, read_protected_objects, release
 
@@ -67,7 +68,7 @@ async def test_no_deletion_is_sent_for_a_policy_that_does_not_exist(world):
     verbs = []
     world.kubernetes.after_request = lambda request: verbs.append(request.verb)
     await sync(world)
-    assert verbs == ["get"]
+    assert verbs == ["list", "get"]
 
 
 async def test_the_policy_is_named_after_the_webhook_configuration(world):
@@ -75,3 +76,67 @@ async def test_the_policy_is_named_after_the_webhook_configuration(world):
     keep_topics(world)
     await sync(world)
     assert world.exists(Key("ValidatingAdmissionPolicy", "", "second-held"))
+
+
+def put_claim(world, space="kafka", *, volume="pv-1", cluster_id="first", **metadata):
+    marks = {"app.kubernetes.io/managed-by": "sluice", "sluice.dev/cluster": "own"}
+    meta = {"namespace": space, "name": "data", "labels": marks, "annotations": {"sluice.dev/cluster-id": cluster_id}}
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    bound = {"volumeName": volume} if volume else {}
+    world.kubernetes.put({"kind": "PersistentVolumeClaim", "metadata": meta | metadata, "spec": spec | bound})
+
+
+def put_own_cluster(world, policy):
+    pool = {"name": "n", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
+    key = world.put("MessagingCluster", "own", {"nodePools": [pool], "deletionPolicy": policy}, namespace="kafka")
+    world.merge(key, {"status": {"clusterId": "first"}})
+
+
+DELETE_CLAIMS = "kubectl -n kafka delete pvc -l sluice.dev/cluster=own"
+
+
+async def test_the_volume_of_a_cluster_with_retain_protects_its_namespace(world):
+    put_own_cluster(world, "Retain")
+    put_claim(world)
+    assert "kafka/own. To delete them with all records, first set its spec.deletionPolicy" in await sync(world)
+
+
+async def test_the_volume_of_a_cluster_with_delete_protects_nothing(world):
+    put_own_cluster(world, "Delete")
+    put_claim(world)
+    assert await sync(world) == ""
+
+
+@pytest.mark.parametrize("successor", [None, "external", "with Delete"])
+async def test_a_volume_protects_its_namespace_after_its_cluster_is_gone(world, successor):
+    put_claim(world, cluster_id="earlier")
+    if successor == "external":
+        world.put("MessagingCluster", "own", {"external": {"bootstrapServers": ["kafka:9092"]}}, namespace="kafka")
+    elif successor:
+        put_own_cluster(world, "Delete")
+    assert DELETE_CLAIMS in await sync(world)
+
+
+async def test_a_claim_that_never_got_a_volume_protects_nothing(world):
+    put_claim(world, volume=None)
+    assert await sync(world) == ""
+
+
+async def test_a_claim_that_is_being_deleted_protects_nothing(world):
+    put_claim(world, finalizers=["example.com/in-use"])
+    world.kubernetes.delete("PersistentVolumeClaim", "kafka", "data")
+    assert await sync(world) == ""
+
+
+async def test_a_watched_namespace_that_is_gone_does_not_end_the_protection_of_the_others(world, monkeypatch):
+    world.context.settings = replace(world.context.settings, watch_namespaces=("gone", "kafka"))
+    put_claim(world)
+    list_objects = world.context.kube.list
+
+    async def list_with_roles(version, kind, space, marks):
+        if space == "gone":
+            raise ForbiddenError(403, "Forbidden", "no Role")
+        return await list_objects(version, kind, space, marks)
+
+    monkeypatch.setattr(world.context.kube, "list", list_with_roles)
+    assert DELETE_CLAIMS in await sync(world)
