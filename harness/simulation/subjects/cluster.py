@@ -13,6 +13,14 @@ ALL_NAMES = {"namespace": "*", "allNames": True}
 """The entry of ``spec.tenants`` with which the teams share all names."""
 
 
+def share_without_tenants(simulation):
+    """Make the cluster one that an earlier release has admitted. Today's webhook would refuse the change."""
+    webhooks, simulation.kubernetes.webhooks = simulation.kubernetes.webhooks, None
+    simulation.edit(CLUSTER, {"tenants": None})
+    simulation.kubernetes.webhooks = webhooks
+    simulation.wait(2)
+
+
 class ExternalCluster(Subject):
     """Other subjects add to ``spec`` in ``prepare``; later they use ``simulation.edit(CLUSTER, …)``."""
 

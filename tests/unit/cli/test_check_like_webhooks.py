@@ -89,6 +89,13 @@ async def test_a_conflict_that_a_stored_cluster_already_has_gets_the_warning_of_
     assert check([old], [new]) == [finding]
 
 
+async def test_a_newly_allowed_namespace_without_an_entry_gets_the_refusal_of_the_webhook(check):
+    new = replace_at_path(DEMO, "spec.allowedNamespaces", ["shop"])
+    (finding,) = await ask_webhook(validate, make_memo(DEMO), DEMO, new)
+    assert finding[1].endswith('- {namespace: "shop", prefixes: ["shop."]}')
+    assert check([DEMO], [new]) == [finding]
+
+
 async def test_an_object_cannot_leave_a_cluster_that_exists_although_its_status_is_outdated(check):
     other = make_manifest("MessagingCluster", "other", CLUSTER)
     status = {"conditions": [{"type": "Ready", "status": "False", "reason": "ClusterNotFound"}]}

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from harness.simulation.simulation import OPERATOR_PRINCIPAL, Simulation
-from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster, share_without_tenants
 from sluice.plan.browse.user_combination import MOST_USERS
 
 CLUSTER_ACL = {"resource": "Cluster", "operations": ["Describe"]}
@@ -39,6 +39,7 @@ def add_group(shop, name, *topics):
 @pytest.fixture
 def shop():
     with Simulation([ExternalCluster], 1) as simulation:
+        share_without_tenants(simulation)  # for the ACLs on the cluster
         add_flow(simulation, "nc-orders", "nc-billing", 3)
         add_flow(simulation, "ship-parcels", "ship-labels", 20)
         add_user(simulation, "nc-app", allow("nc-"))

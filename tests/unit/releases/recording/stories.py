@@ -20,6 +20,7 @@ import yaml
 
 from sluice.api.objects import KINDS, Key
 from sluice.api.replay import ReplayJobSpec
+from sluice.api.tenant import Tenant
 from sluice.engine.runtime import archives
 from sluice.plan.replay.confirmations import hash_confirmations
 from sluice.plan.replay.ledger_key import ledger_key, run_name
@@ -182,6 +183,8 @@ class _StateRecorder:
     def add_cluster(self, namespace, name, address, **fields):
         self.simulation.kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
         spec = {"external": {"bootstrapServers": [address]}, "allowedNamespaces": [self.namespace]}
+        if "all_names" in Tenant.model_fields:  # since 0.7.0
+            spec["tenants"] = [{"namespace": "*", "allNames": True}]
         self.kafkas[address].authorizer, self.kafkas[address].super_users = True, {"User:ANONYMOUS"}
         spec |= {"replayPolicy": {"approvals": 1}, "probe": {"enabled": False}, **fields}
         assert self.simulation.apply("MessagingCluster", namespace, name, spec), self.simulation.notices[-1]
