@@ -205,6 +205,9 @@ class ConsumerGroupStatus(Status):
         description="Topics that the group has started to consume, with their Kafka ids. A recreated topic has a new id, "
         "and the group consumes it from its first record.",
     )
+    observed_start_time: Timestamp | None = Field(
+        default=None, description="Last value of `spec.startPosition.time`. Only a new time replaces lost offsets."
+    )
     unstarted_topic_ids: dict[str, str] = Field(
         default_factory=dict, description="Kafka's ids of the topics in which the group doesn't have an offset yet."
     )

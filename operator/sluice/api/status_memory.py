@@ -61,6 +61,7 @@ MEMORY_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "backpressure.users[].changedAt",
         "backpressure.users[].measuredBytesPerSecond",
         "backpressure.users[].raises",
+        "observedStartTime",
         "snapshots.activeAt",
         "snapshots.offsetsHash",
         "unstartedTopicIds",

@@ -70,10 +70,10 @@ def test_a_rewind_by_a_number_of_offsets_says_that_its_approval_follows_the_stop
 
 
 @pytest.mark.parametrize("protection", ["none", "snapshots", "window"])
-def test_a_group_whose_offsets_expire_in_an_at_most_once_topic_goes_to_the_end(protection):
+def test_a_group_whose_offsets_expire_in_an_at_most_once_topic_neither_repeats_nor_skips(protection):
     with story("policies", 1) as simulation:
         simulation.lost.lose(delivery="AtMostOnce", protection=protection)
-        assert set(simulation.kafka.groups["reader-of-sms-1"].offsets.values()) == {5}
+        assert any("doesn't commit an offset" in one.text for one in simulation.notices)
 
 
 @pytest.mark.parametrize("protection", ["none", "snapshots"])

@@ -8,7 +8,6 @@ from harness.simulation.subjects.policies.clusters import DEATHS
 from sluice.api.objects import Key
 
 _NO_REPEATS = "Sluice by itself never has a group repeat records of an AtMostOnce topic"
-_TO_THE_END = "in an AtMostOnce topic, a group without offsets goes to the end, and a Warning says why"
 _AS_USUAL = "a group without offsets gets its saved ones"
 _PERSON = "a group waits for a person if it may neither repeat nor skip records"
 _SAVED, _READ, _END = 1, 3, 5
@@ -35,7 +34,7 @@ class LostOffsets(Subject):
         clusters.death = death
         topic = clusters.create_topic("sms", "shop", partitions=2, delivery=delivery)
         key, places = Key("ConsumerGroup", "shop", f"reader-of-{topic.name}"), [(topic.name, 0), (topic.name, 1)]
-        if is_kept := is_kept and delivery == "AtMostOnce":
+        if is_kept and delivery == "AtMostOnce":
             until = {"groups": [key.name], "atMost": "30d"}
             simulation.edit(topic, {"retention": {"class": "long", "untilConsumedBy": until}})
         began = simulation.write_date(simulation.now - 60)
@@ -52,7 +51,7 @@ class LostOffsets(Subject):
             clusters.settle()
             simulation.expect_ready(key)
 
-        lost, since = self._lose(key.name, places, loss), simulation.now
+        lost = self._lose(key.name, places, loss)
         offsets = {kafka.groups[key.name].offsets.get(place) if key.name in kafka.groups else None for place in lost}
         details = f"{key.name} had read up to {_READ}, and is at {offsets}: {simulation.get_condition(key)}"
         if delivery != "AtMostOnce":
@@ -60,10 +59,8 @@ class LostOffsets(Subject):
                 simulation.violate(_AS_USUAL, details)
         elif any(offset is not None and offset < _READ for offset in offsets):
             simulation.violate(_NO_REPEATS, details)
-        elif is_kept:
+        else:
             self._check_waiting(key, topic, protection, offsets, details)
-        elif offsets != {_END} or not self._is_explained(key, since):
-            simulation.violate(_TO_THE_END, details)
         clusters.clean_up(key)
 
     def _lose(self, group, places, loss):
@@ -80,10 +77,6 @@ class LostOffsets(Subject):
         simulation.start_operator()
         simulation.wait(17)
         return places if loss == "expiry" else places[1:]
-
-    def _is_explained(self, key, since):
-        warnings = [one for one in self.simulation.find_notices(since=since - 20) if one.type == "Warning"]
-        return any(key.name in one.text and "AtMostOnce" in one.text for one in warnings)
 
     def _check_waiting(self, key, topic, protection, offsets, details):
         """Sluice commits nothing, until somebody does what its message says."""

@@ -879,6 +879,10 @@ spec:
                 description: Topics that the group has started to consume, with their Kafka ids. A recreated topic has a new
                   id, and the group consumes it from its first record.
                 type: object
+              observedStartTime:
+                format: date-time
+                type: string
+                description: Last value of `spec.startPosition.time`. Only a new time replaces lost offsets.
               unstartedTopicIds:
                 additionalProperties:
                   type: string

@@ -5,16 +5,13 @@ from collections.abc import Mapping
 
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.api.reasons import Reason
-from sluice.engine.group.at_most_once import find_unrepeatable_partitions
-from sluice.engine.runtime.errors import UserError
+from sluice.engine.group.at_most_once import find_undecided, require_decision
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_name, snapshots_from
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.at_most_once import describe_start_at_end
 from sluice.plan.group.snapshot import Positions, Snapshot
-from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.window.group_offsets import describe_refused_offsets, expired_offsets, snapshot_prefix
 
 
@@ -45,33 +42,24 @@ class SavedOffsets:
         return {saved.group: saved for saved in snapshots if saved.topic_ids == {spec.topic_name: spec.topic_id}}
 
     async def restore(self, window: DeletedTopic, snapshot: Snapshot) -> list[str]:
-        """Commit a snapshot's offsets that its group lacks. Returns a sentence if the group doesn't get them back."""
+        """Commit a snapshot's offsets that its group lacks. Returns a sentence if Kafka refuses them.
+
+        Raises:
+            UserError: they may be outdated, and the topic forbids repeats.
+        """
         try:
             # By name: the group may have committed since, or Kafka may have left it out for lack of a permission.
             present = (await self._admin.each_group_offsets({snapshot.group: None})).all()[snapshot.group]
-            lost = expired_offsets(snapshot, present)
-            return await self._commit_again(window, snapshot, lost) if lost else []
-        except UserError as error:
-            return [error.message]
+            if lost := expired_offsets(snapshot, present):
+                await self._commit_again(window, snapshot, lost)
         except KafkaRefusedError as error:
             why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
             return [describe_refused_offsets(snapshot, why)]
+        return []
 
-    async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> list[str]:
-        """Commit the saved offsets, or the ends if the topic forbids repeats. Returns the warning about that."""
-        context = self._context
-        group = snapshot.group
+    async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> None:
+        undecided = await find_undecided(self._context, self._cluster, self._admin, lost)
+        require_decision(snapshot.group, undecided, snapshot.name)
         for dropped in snapshot.warn_of_metadata():
-            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, dropped.text)
-        to_end = find_unrepeatable_partitions(context, self._cluster, group, lost, snapshot.name)
-        if not to_end:
-            await self._admin.alter_group_offsets(group, lost, snapshot.metadata)
-            return []
-        ends = await self._admin.latest_offsets(to_end)
-        warnings = []
-        if ends != lost:
-            warning = describe_start_at_end(group, to_end, None)
-            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
-            warnings.append(warning)
-        await self._admin.alter_group_offsets(group, ends, carry_metadata(snapshot.metadata, lost, ends))
-        return warnings
+            self._context.events.publish(window, "Warning", Reason.OFFSETS_LOST, dropped.text)
+        await self._admin.alter_group_offsets(snapshot.group, lost, snapshot.metadata)

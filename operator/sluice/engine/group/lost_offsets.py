@@ -9,7 +9,7 @@ from typing import Final
 from sluice.api.group import Notice
 from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
-from sluice.engine.group.at_most_once import find_unrepeatable_partitions
+from sluice.engine.group.at_most_once import find_undecided, require_decision
 from sluice.engine.group.offset_notices import publish_notice, record_notice
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.snapshot_listings import ListingCache
@@ -23,7 +23,7 @@ from sluice.journal.rewind_ledger import RewindLedger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NOT_OFFERED, KafkaError, KafkaRefusedError, name_cluster_in_errors
 from sluice.plan.group import lost_offsets
-from sluice.plan.group.at_most_once import describe_exception, describe_start_at_end
+from sluice.plan.group.at_most_once import describe_exception
 from sluice.plan.group.lost_offsets import (
     OffsetFinding,
     OffsetLoss,
@@ -313,21 +313,24 @@ class OffsetProtection:
     async def _restore_and_report(
         self, scan: UnstartedGroups, loss: _SavedLoss, finding: OffsetFinding
     ) -> OffsetFinding:
-        """Try to commit the lost offsets again, publish a notice of the result, and return ``finding`` with it."""
+        """Try to commit the lost offsets again, publish a notice of the result, and return ``finding`` with it.
+
+        Raises:
+            UserError: some may be outdated, and their topic forbids repeats. The others are restored first.
+        """
         group = loss.group
         snapshot = loss.snapshot
 
-        # In topics that forbid repeats, the group continues at the end instead of at offsets that may be outdated.
-        offsets = dict(loss.positions)
-        to_end = []
+        undecided = []
         if _can_commit(scan, group):
-            outdated = list_uncertain(loss.positions, self.get_seen(group, scan.cluster_id), loss.noticed_at)
-            to_end = find_unrepeatable_partitions(self._context, scan.cluster, group_id(group), outdated, snapshot.name)
-        if to_end:
-            offsets.update(await scan.admin.latest_offsets(to_end))
-        finding = replace(finding, metadata=carry_metadata(snapshot.metadata, snapshot.positions, offsets))
+            uncertain = list_uncertain(loss.positions, self.get_seen(group, scan.cluster_id), loss.noticed_at)
+            undecided = await find_undecided(self._context, scan.cluster, scan.admin, uncertain)
+        offsets = {place: loss.positions[place] for place in loss.positions.keys() - undecided}
+        if not offsets:
+            require_decision(group_id(group), undecided, snapshot.name)
+        finding = replace(finding, metadata=carry_metadata(snapshot.metadata, snapshot.positions, loss.positions))
 
-        message, notice = _describe_restore(scan, loss, to_end)
+        message, notice = _describe_restore(scan, loss, offsets)
         why_failed = await self._restore(scan, loss, offsets, notice)
         if why_failed is not None:
             message = lost_offsets.describe_failed_restore(snapshot, loss.positions, why_failed)
@@ -335,10 +338,11 @@ class OffsetProtection:
             # The message recommends a snapshot, so one is due that has the Rewinds' offsets.
             return replace(finding, message=message, lost=loss.positions, outdated=finding.outdated or snapshot.rewound)
         publish_notice(self._context, group, notice)
+        require_decision(group_id(group), undecided, snapshot.name)
         return replace(finding, message=message, restored=offsets)
 
     async def _restore(self, scan: UnstartedGroups, loss: _SavedLoss, offsets: Positions, notice: Notice) -> str | None:
-        """Commit ``offsets`` in place of the lost ones; returns why that isn't possible now.
+        """Commit these of the lost ``offsets``; returns why that isn't possible now.
 
         Raises:
             KafkaError, ChangedError: the next scan has to try again.
@@ -386,20 +390,14 @@ class OffsetProtection:
             publish_notice(self._context, group, notice)
 
 
-def _describe_restore(scan: UnstartedGroups, loss: _SavedLoss, to_end: list[TopicPartition]) -> tuple[str, Notice]:
-    """The message and the notice for restored offsets. In the partitions ``to_end``, the group continues at the end."""
+def _describe_restore(scan: UnstartedGroups, loss: _SavedLoss, restored: Positions) -> tuple[str, Notice]:
+    """The message and the notice for restored offsets."""
     name = group_id(loss.group)
     snapshot = loss.snapshot
     now = loss.noticed_at
     # Offsets in topics that Kafka refuses to describe can't be restored.
     undescribed = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
-    restored = {place: loss.positions[place] for place in loss.positions.keys() - to_end}
-    message = ""
-    if restored:
-        message = lost_offsets.describe_restored_offsets(snapshot, restored, undescribed, loss.unsaved_topics, now)
-    if to_end:
-        message = ". Also, ".join(filter(None, [describe_start_at_end(name, to_end, snapshot.name), message]))
-        return message, new_notice(Reason.OFFSETS_LOST, message, now, loss=True)
+    message = lost_offsets.describe_restored_offsets(snapshot, restored, undescribed, loss.unsaved_topics, now)
     is_overdue = lost_offsets.is_snapshot_overdue(snapshot, loss.group.spec.snapshots, now)
     is_loss = is_overdue or bool(undescribed or loss.unsaved_topics)
     return message, new_notice(Reason.OFFSETS_RESTORED, message, now, loss=is_loss)

@@ -54,8 +54,7 @@ class WindowOffsets:
         async def restore_group(group: ConsumerGroup) -> None:
             name = group_id(group)
             topics = {place.topic for _, place in _find_missing(group, committed[name], windows, known)}
-            # In a topic that forbids repeats, the group continues at the end. The scan commits that position later, and
-            # reports it in the group's own status.
+            # In a topic that forbids repeats, only the offsets that the group's own scans have seen can be exact.
             topics -= set(find_at_most_once_topics(self._context, cluster, topics & group.status.topic_ids.keys()))
             was_refused = await _commit_saved(saved, name, [windows[topic] for topic in sorted(topics)])
             answers = await admin.each_group_offsets({name: None})

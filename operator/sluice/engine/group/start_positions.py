@@ -19,7 +19,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.at_most_once import describe_start_at_end, find_second_starts
-from sluice.plan.group.lost_offsets import list_topics_without_start
+from sluice.plan.group.lost_offsets import has_new_start_time, list_topics_without_start
 from sluice.plan.group.offset_notices import (
     describe_recreated_topics,
     new_notice,
@@ -115,10 +115,11 @@ class GroupStarts:
             self.withheld[group.key] = len(plan.places)
             return committed
 
-        # The group may have consumed these partitions before. If a topic forbids repeats, it continues at the end.
+        # The group may have consumed these partitions before, which matters if a topic forbids repeats.
         second_starts = find_second_starts(group.spec.topics, self._topics, history, committed)
-        to_end = find_unrepeatable_partitions(self._context, self._cluster, group_id(group), second_starts)
-        without_start = list_topics_without_start(group, history, committed, self._topics)
+        vanished = list_topics_without_start(group, history, committed, self._topics)
+        to_end = find_unrepeatable_partitions(self._context, self._cluster, group_id(group), second_starts, vanished)
+        without_start = [] if has_new_start_time(group) else vanished
         plan = plan.leave_out(partitions_of(without_start, self._topics)).move_to_end(to_end)
         if not plan.places:
             return committed
@@ -126,7 +127,7 @@ class GroupStarts:
             raise changed
 
         if to_end:
-            message = describe_start_at_end(group_id(group), to_end, None)
+            message = describe_start_at_end(group_id(group), to_end)
             await self._notify(group, Reason.OFFSETS_LOST, message, loss=True)
         # Before the commit: after it, nothing reads the snapshot that may be the only one to know the previous topic.
         if recreated := describe_recreated_topics(group.spec, self._topics, history):

@@ -153,6 +153,7 @@ class StatusWriter:
         fields: dict[str, Any] = {name: value for report in content.reports for name, value in report.fields.items()}
         return ConsumerGroupStatus(
             observed_generation=group.generation,
+            observed_start_time=group.spec.start_position.time,
             group_id=observed.id,
             cluster_id=scan.cluster_id,
             topic_ids=dict(history.topic_ids),

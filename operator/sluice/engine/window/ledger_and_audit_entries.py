@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.engine.group.deleted_topic_offset_ledger import SavedOffsets
+from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.internal_topic import protect_internal_topics
@@ -95,7 +96,11 @@ class WindowJournal:
         missed = []
         for group, snapshot in sorted(snapshots.items()):
             if expired_offsets(snapshot, committed.get(group, {})):
-                missed += await self._saved.restore(window, snapshot)
+                try:
+                    missed += await self._saved.restore(window, snapshot)
+                except UserError as error:
+                    self._context.events.publish(window, "Warning", error.reason, error.message)
+                    missed.append(error.message)
         return len(snapshots), missed
 
     async def forget_offsets(self, window: DeletedTopic) -> None:

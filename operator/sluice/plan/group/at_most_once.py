@@ -1,8 +1,8 @@
 """Offsets that have vanished in a topic with ``delivery: AtMostOnce``, where no record may be delivered twice.
 
 Unless the last scan saw the offsets, nobody knows how far the group had come: a start position, a snapshot and the
-offsets that a deletion window has saved may all be behind its last commit. Only the end repeats nothing, so Sluice
-commits the end. Without a commit, consumers with ``auto.offset.reset=earliest`` would repeat everything.
+offsets that a deletion window has saved may all be behind its last commit, and the end would skip records. So a person
+decides. The end is only the start of a group that somebody has deleted, or of a partition that had no known offset.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -47,12 +47,12 @@ def _list_retentions(body: Body) -> list[Body]:
     return [part.get("retention") or {} for part in parts]
 
 
-def describe_start_at_end(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
-    """The warning that a group goes to the end. ``snapshot`` has the offsets that would have been restored."""
+def describe_start_at_end(group: str, places: Sequence[TopicPartition]) -> str:
+    """The warning that a group goes to the end."""
     return (
         f"{_describe_loss(group, places)}. To avoid delivering records twice, Sluice moves the group to the end of"
         " these partitions, so the group skips any unread records. If its consumers can handle duplicates, rewind"
-        f" it{f' to snapshot:{snapshot}' if snapshot else ''} with group rewind --allow-repeats-in"
+        " it with group rewind --allow-repeats-in"
     )
 
 
@@ -65,7 +65,7 @@ def describe_needed_decision(group: str, places: Sequence[TopicPartition], snaps
     )
     return (
         f"{_describe_loss(group, places)}. Sluice doesn't commit an offset, because an earlier offset would deliver"
-        " records twice, and the end offset would let untilConsumedBy delete records that the group hasn't read. If"
+        " records twice, and the end offset would skip records that the group hasn't read. If"
         f" the consumers can handle duplicates, {repeat}. Otherwise, set the group's offsets with"
         " kafka-consumer-groups.sh --reset-offsets before the consumers start"
     )
@@ -76,8 +76,8 @@ def describe_exception(names: Sequence[str]) -> str:
     if not names:
         return ""
     return (
-        f". However, {name_items('topic', names, 'have')} delivery: AtMostOnce, so Sluice commits the end offsets"
-        " there instead"
+        f". However, {name_items('topic', names, 'have')} delivery: AtMostOnce, so Sluice commits no offset"
+        " there that could deliver records twice"
     )
 
 

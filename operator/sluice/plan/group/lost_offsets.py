@@ -157,13 +157,15 @@ def list_topics_without_start(
 ) -> list[str]:
     """Topics in which a start position would take the place of offsets that Sluice can't restore.
 
-    A person can ask for it: by deleting the group, as the offsets of share groups never expire, or by setting a time.
+    A person can ask for it by deleting the group. The offsets of share groups never expire, so they were deleted too.
     """
-    spec = group.spec
-    has_new_time = spec.start_position.from_ is StartFrom.TIME and group.generation != group.status.observed_generation
-    if history.is_deleted or spec.is_share or has_new_time:
-        return []
-    return vanished_topics(group, history, committed, topics)
+    return [] if history.is_deleted or group.spec.is_share else vanished_topics(group, history, committed, topics)
+
+
+def has_new_start_time(group: ConsumerGroup) -> bool:
+    """Whether a person has just set the start time, which also applies where offsets have vanished."""
+    is_edited = group.generation != group.status.observed_generation  # earlier releases didn't record the time
+    return is_edited and group.spec.start_position.time not in (None, group.status.observed_start_time)
 
 
 def needs_loss_notice(spec: ConsumerGroupSpec, status: SnapshotsStatus | None, *, can_commit: bool) -> bool:

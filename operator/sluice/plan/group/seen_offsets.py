@@ -10,7 +10,6 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.times import format_time
 
 _EXACT_FOR: Final = timedelta(minutes=1)
@@ -66,7 +65,10 @@ def with_seen(snapshot: Snapshot | None, seen: SeenOffsets) -> Snapshot:
     )
 
 
-def list_uncertain(lost: Positions, seen: SeenOffsets | None, now: datetime) -> list[TopicPartition]:
-    """The partitions in which the group may have read past the offsets that it has ``lost``."""
+def list_uncertain(lost: Positions, seen: SeenOffsets | None, now: datetime) -> Positions:
+    """Those of the ``lost`` offsets that the group may have read past.
+
+    A later commit can't expire as soon as `_EXACT_FOR`, but it can be deleted, and Kafka doesn't tell which happened.
+    """
     exact = seen.positions if seen is not None and seen.is_final and now - seen.at <= _EXACT_FOR else {}
-    return [place for place in lost if place not in exact]
+    return {place: offset for place, offset in lost.items() if place not in exact}

@@ -180,6 +180,18 @@ async def test_a_person_continues_such_a_group_by_setting_a_time(world):
     assert world.offsets["g"] == {A: 0, B: 0}
 
 
+@pytest.mark.parametrize(
+    ("time", "offsets"), [("2020-01-01T00:00:00.123456Z", None), ("2021-01-01T00:00:00Z", {A: 0, B: 0})]
+)
+async def test_an_edit_continues_such_a_group_only_if_it_changes_the_time(world, time, offsets):
+    await lose_without_copy(world, {"from": "Time", "time": "2020-01-01T00:00:00.123456Z"})
+
+    key = put_group(world, snapshots=None, startPosition={"from": "Time", "time": time}, deletionPolicy="Delete")
+    await world.settle(key)
+
+    assert world.offsets.get("g") == offsets
+
+
 @pytest.mark.parametrize("is_denied", [False, True])
 async def test_a_group_that_a_person_deleted_starts_again(world, is_denied):
     if is_denied:
@@ -220,16 +232,57 @@ async def test_the_history_of_a_removed_schedule_stays(world):
     assert list_kept(world, key)[:-1] == history
 
 
-@pytest.mark.parametrize(("last_seen", "offsets"), [(15, READ), (3600, {A: 100, B: 100})])
-async def test_a_group_of_an_at_most_once_topic_gets_only_offsets_back_that_were_just_seen(world, last_seen, offsets):
+async def lose_in_at_most_once_topic(world, last_seen):
     world.put("Topic", "a", {"delivery": "AtMostOnce"})
     key = await put_stopped_group(world, snapshots=None)
     await scan_later(world, key, days=7)
-
     lose_offsets(world)
-    await scan_later(world, key, seconds=last_seen)
+    world.now += timedelta(seconds=last_seen)
+    return key
 
-    assert world.offsets["g"] == offsets
+
+async def test_a_group_of_an_at_most_once_topic_gets_offsets_back_that_were_just_seen(world):
+    key = await lose_in_at_most_once_topic(world, last_seen=15)
+
+    await world.settle(key)
+
+    assert world.offsets["g"] == READ
+
+
+async def test_a_person_decides_on_older_offsets_in_an_at_most_once_topic(world):
+    key = await lose_in_at_most_once_topic(world, last_seen=3600)
+
+    error = await world.try_reconcile(key)
+
+    assert "g" not in world.offsets
+    assert error.reason == "OffsetsLost"
+
+
+async def test_an_old_offset_at_the_end_of_an_at_most_once_topic_comes_back(world):
+    world.put("Topic", "a", {"delivery": "AtMostOnce"})
+    key = await put_stopped_group(world, snapshots=None)
+    commit(world, {A: 100})
+    await scan_later(world, key, days=7)
+    lose_offsets(world)
+    world.restart()
+
+    error = await world.try_reconcile(key)
+
+    assert world.offsets["g"] == {A: 100}
+    assert error.reason == "OffsetsLost"
+
+
+@pytest.mark.parametrize("start", [{"from": "Latest"}, {"from": "Time", "time": "2020-01-01T00:00:00Z"}])
+async def test_the_end_doesnt_replace_offsets_without_a_copy_in_an_at_most_once_topic(world, start):
+    world.put("Topic", "a", {"delivery": "AtMostOnce"})
+    world.deny("All", "Topic", TOPIC)
+    await put_expired_group(world, snapshots=None)
+    world.restart()
+
+    error = await world.try_reconcile(put_group(world, snapshots=None, startPosition=start))
+
+    assert "g" not in world.offsets
+    assert error.reason == "OffsetsLost"
 
 
 async def test_a_running_group_costs_one_write_a_day_and_an_idle_one_none(world):
