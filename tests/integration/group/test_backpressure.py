@@ -19,6 +19,7 @@ from harness.manual.guides import manifests
 from harness.servers.kafka import KafkaCluster
 from harness.waiting import PATIENCE
 from sluice.api.objects import Key, key_of
+from sluice.plan.renames import GRACE
 from sluice.kube.errors import KubeError
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.kafka_types import TopicPartition
@@ -187,9 +188,11 @@ async def test_a_user_of_an_external_cluster_is_slowed_and_released_when_paused_
         await has_quota(here, name, 25_000)
         cluster = Key("MessagingCluster", name, CLUSTER)
         await here.delete(cluster)
-        for key in (cluster, user, cluster):
+        for key in (cluster, user):
             await here.reconcile(key)
         await has_quota(here, name, 50_000)
+        here.now += GRACE
+        await here.reconcile(cluster)
         assert await here.kube.list("sluice.dev/v1alpha1", "MessagingCluster", name) == []
 
 

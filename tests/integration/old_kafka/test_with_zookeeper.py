@@ -311,7 +311,9 @@ async def test_a_rotation_keeps_the_previous_principal_and_a_revocation_stops_op
     names = [one["username"] for one in (first, second, third)]
     assert (await here.admin.describe_scram(names), await here.admin.describe_user_quotas(names)) == ({}, {})
     assert [await here.admin.describe_client_quotas(one) for one in names] == [{}] * 3
-    assert not [acl for acl in await here.admin.describe_acls() if name in acl.principal]
+    remaining = [acl for acl in await here.admin.describe_acls() if name in acl.principal]
+    await here.admin.delete_acls(remaining)
+    assert [acl.principal for acl in remaining] == [f"LastRevocation:{name}"]
 
 
 async def test_the_acl_that_records_a_revoked_password_is_stored_for_a_login_with_special_characters(

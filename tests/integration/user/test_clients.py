@@ -120,7 +120,7 @@ async def test_on_an_external_kafka_two_principals_have_equal_acls_until_a_revoc
         names = [one["username"] for one in (first, second, third)]
         left = [await here.admin.describe_scram_of(name), await here.admin.describe_user_quotas(names)]
         left += [await here.admin.describe_client_quotas(one) for one in names]
-        return not any(left) and not any(name in acl.principal for acl in await here.admin.describe_acls())
+        return not any(left) and not any(f"User:{name}" in acl.principal for acl in await here.admin.describe_acls())
 
     await eventually(nothing_left)
 
@@ -141,6 +141,53 @@ async def test_a_password_that_an_external_kafka_no_longer_has_is_noticed_after_
     assert await here.condition(key) == ("True", "Ready")
     await here.delete(key)
     await here.settle(key)
+
+
+async def is_refused(secret: dict[str, str]) -> bool:
+    return not await logs_in(secret)
+
+
+async def test_without_keys_a_password_is_revoked_for_good_and_a_deleted_folder_ends_the_others(here: World) -> None:
+    await here.kube.patch(API_VERSION, *here.cluster, {"spec": {"keys": None}})
+    spec = {"authentication": SCRAM}
+    shop, till = [await here.apply("User", f"{name}-{here.namespace}", spec) for name in ("leaky", "till")]
+    leaked, other = await secret_of(here, shop), await secret_of(here, till)
+    backup = await here.kube.get("v1", "Secret", here.namespace, f"{shop.name}-kafka")
+    assert backup is not None
+
+    await run_key_command(here, shop, revoke=True)
+    await eventually(lambda: is_refused(leaked))
+    assert await secret_of(here, till) == other
+    assert other["username"] == till.name
+
+    await here.delete(shop)
+    await reconcile_until_gone(here, shop)
+    kept = {field: backup["metadata"][field] for field in ("name", "namespace", "labels", "annotations")}
+    await here.kube.create({"apiVersion": "v1", "kind": "Secret", "metadata": kept, "data": backup["data"]})
+    restored = await secret_of(here, await here.apply("User", shop.name, spec))
+    await eventually(lambda: logs_in(restored))
+    assert restored["password"] != leaked["password"]
+    assert await is_refused(leaked)
+
+    await here.settle(here.cluster)
+    await here.kube.delete("v1", "Secret", here.namespace, "own")
+    await here.delete(here.cluster)
+    await here.reconcile(here.cluster)
+    here.context.clusters.invalidate(here.cluster)  # as the watch does
+    for key in (shop, till):
+        await here.delete(key)
+        await reconcile_until_gone(here, key)
+    await reconcile_until_gone(here, here.cluster)
+    await eventually(lambda: is_refused(restored))
+    await eventually(lambda: is_refused(other))
+
+
+async def reconcile_until_gone(here: World, key: Key) -> None:
+    async def is_gone() -> bool:
+        await here.reconcile(key)
+        return await here.kube.get(API_VERSION, *key) is None
+
+    await eventually(is_gone)
 
 
 def workload(namespace: str, kind: str) -> dict[str, Any]:

@@ -20,8 +20,7 @@ def test_a_backup_from_before_an_external_cluster_had_keys_does_not_bring_a_revo
         simulation.users.set_keys(policy="on request")
         simulation.users.revoke(team="shop")
         simulation.gitops.restore(statuses=True, then=10)
-        assert "Set keys: {} in the MessagingCluster" in simulation.get_condition(USERS["shop"])["message"]
-        simulation.users.set_keys(policy="on request", then=10)
+        assert simulation.is_ready(USERS["shop"])
         assert simulation.users.find_present(USERS["shop"]).find_principal(simulation)
 
 
@@ -105,7 +104,7 @@ def test_a_restore_does_not_bring_back_the_revoked_password_of_a_user_that_await
         simulation.users.revoke(team="shop", then=10)
         simulation.gitops.restore(statuses=statuses, then=10)
         assert not leaked.list_principals(simulation)
-        assert simulation.is_ready(USERS["shop"]) == (statuses and keys_in_backup)
+        assert simulation.is_ready(USERS["shop"]) == statuses
         assert len([name for name in simulation.kafka.credentials if name.startswith("shop.app")]) == 1
 
 

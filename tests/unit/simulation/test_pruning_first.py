@@ -1,6 +1,5 @@
 """Stories of Argo CD, which prunes before it applies. Most acts check their own outcome."""
 
-import logging
 from unittest.mock import patch
 
 import pytest
@@ -167,7 +166,7 @@ def test_a_hold_that_is_placed_in_the_grace_period_keeps_the_topic(external):
 
 
 @pytest.mark.parametrize(("users_after", "loses_login"), [(-5, False), (0, False), (20, False), (0, True)])
-def test_a_deleted_application_ends_its_users_access_or_reports_the_logins(external, users_after, loses_login):
+def test_a_deleted_application_ends_its_users_access(external, users_after, loses_login):
     external.argo.delete_application(users_after=users_after, loses_login=loses_login, death=None)
 
 
@@ -207,19 +206,7 @@ def test_a_deleted_cluster_waits_for_as_long_as_its_users_keep_disappearing(exte
     assert [one.login for one in credentials if one.list_principals(external)] == []
 
 
-def test_a_user_that_argo_cd_does_not_track_keeps_its_access_if_it_is_deleted_after_its_cluster(external):
-    by_hand = Key("User", "shop", "by-hand")
-    create_tracked(external)
-    external.tool.create(by_hand, **USER_SPEC)
-    credentials = external.users.read_credentials(by_hand)
-    external.delete(CLUSTER)
-    external.delete(by_hand)
-    external.wait(35)
-    assert external.get(by_hand) is None
-    assert credentials.list_principals(external)
-
-
-def test_a_cluster_loses_its_finalizer_with_its_last_tracked_user(external):
+def test_a_cluster_loses_its_finalizer_with_its_last_user(external):
     create_tracked(external)
     assert external.get(CLUSTER)["metadata"]["finalizers"]
     external.delete(USER)
@@ -234,16 +221,6 @@ def test_a_namespace_does_not_wait_for_a_successor(external):
     external.wait(5)
     assert external.get(USER) is None
     assert not credentials.list_principals(external)
-
-
-def test_the_log_lists_the_logins_that_remain_after_the_namespace_of_the_cluster(external, caplog):
-    user = USER._replace(namespace=CLUSTER.namespace)
-    create_tracked(external, user)
-    login = external.users.read_credentials(user).login
-    logging.getLogger("sluice").addHandler(caplog.handler)
-    external.delete(Key("Namespace", "", CLUSTER.namespace))
-    external.wait(5)
-    assert f"clients that log in as {login} keep their access" in caplog.text
 
 
 def count_acl_requests(simulation, seconds):

@@ -26,7 +26,7 @@ _ENDS_AFTER_A_DAY = "the topic and the group of a pruned object are deleted afte
 _HOUR = 3600
 _DOES_NOT_WAIT = "a revocation doesn't wait for a successor"
 _KEEPS_POLICY = "a rename lets no replay start without its approvals"
-_ENDS_OR_NAMES = "a deleted Application's Users lose their access, or Sluice reports the logins that remain"
+_ENDS_OR_NAMES = "Users that are deleted with their cluster lose their access, unless a new operator has no login"
 
 
 class Application(NamedTuple):
@@ -195,11 +195,13 @@ class PruningTool(Subject):
     def delete_application(self, users_after, loses_login, death):
         """``users_after``: seconds from the cluster's deletion to that of the others.
 
-        ``loses_login``: the Application also contains the Secret with which Sluice logs in to Kafka.
+        ``loses_login``: the Application also contains the Secret with which Sluice logs in to Kafka. The slower
+        deletions are those of another tool, which doesn't track the User.
         """
         simulation = self.simulation
         tool = simulation.tool
-        old = self._create()
+        old = self._create(tracks_user=users_after <= 0)
+        operator = simulation.operator
         login = {"kind": "Secret", "metadata": {"namespace": _LOGIN.namespace, "name": _LOGIN.name}}
         login["data"] = simulation.get(_LOGIN)["data"]
         first, second = (old.keys, [CLUSTER]) if users_after < 0 else ([CLUSTER], old.keys)
@@ -215,20 +217,20 @@ class PruningTool(Subject):
         if simulation.users.works(old.credentials):
             events = [one.text for one in simulation.find_notices(old.user) if one.reason == "PrincipalKept"]
             is_named = any(f"log in as {old.credentials.login}" in text for text in events)
-            tool.require(loses_login and is_named, _ENDS_OR_NAMES, old.user)
+            tool.require(loses_login and simulation.operator is not operator and is_named, _ENDS_OR_NAMES, old.user)
         tool.require("records" in self._list_kept(old), "a topic outlasts its MessagingCluster", old.topic)
         simulation.kubernetes.put(login)
         simulation.apply_manifest(simulation.manifests[CLUSTER])
         simulation.wait(5)
 
-    def _create(self):
+    def _create(self, *, tracks_user=True):
         simulation = self.simulation
         name = simulation.tool.choose_name()
         topic, group, user = (Key(kind, "shop", name) for kind in ("Topic", "ConsumerGroup", "User"))
         acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
         self._apply(topic, {"partitions": 1, "deletionPolicy": "Delete"})
         self._apply(group, {"topics": [name], "deletionPolicy": "Delete"})
-        self._apply(user, {"authentication": "SCRAM-SHA-512", "acls": acls})
+        self._apply(user, {"authentication": "SCRAM-SHA-512", "acls": acls}, is_tracked=tracks_user)
         simulation.wait(20)
         simulation.expect_ready(topic, group, user)
         simulation.kafka.produce(name, 0, b"read", b"unread")
@@ -237,9 +239,10 @@ class PruningTool(Subject):
             topic, group, user, simulation.kafka.topics[name].id, simulation.users.read_credentials(user)
         )
 
-    def _apply(self, key, spec):
+    def _apply(self, key, spec, *, is_tracked=True):
         tracking = {"argocd.argoproj.io/tracking-id": f"shop:sluice.dev/{key.kind}:{key.namespace}/{key.name}"}
-        is_accepted = self.simulation.apply(*key, {"clusterRef": CLUSTER_REF, **spec}, annotations=tracking)
+        annotations = tracking if is_tracked else {}
+        is_accepted = self.simulation.apply(*key, {"clusterRef": CLUSTER_REF, **spec}, annotations=annotations)
         self.simulation.tool.require(is_accepted, "a valid change is accepted", key)
 
     def _apply_successor(self, old):

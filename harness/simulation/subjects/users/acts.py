@@ -38,6 +38,7 @@ class Users(AccessPromises):
     def __init__(self, simulation):
         super().__init__(simulation)
         self._count = 0
+        self._may_get_principals = set()
         self._early_requests = {}
 
     def prepare(self):
@@ -61,6 +62,14 @@ class Users(AccessPromises):
             self.simulation.expect_ready(user)
             self.start_client(user)
 
+    def check(self):
+        super().check()
+        if not self.is_external or "keys" in self.cluster_spec:
+            self._may_get_principals.update(USERS.values())
+        for one in self.issued:
+            if one.login != one.user.name and one.user not in self._may_get_principals:
+                self.simulation.violate("without keys, only a revocation changes a User's principal", one.login)
+
     # The cluster's owner
 
     @action(3, always=True, policy=_POLICIES)
@@ -78,7 +87,6 @@ class Users(AccessPromises):
         simulation.edit(CLUSTER, changes)
         for team in set(NAMESPACES) - set(self.cluster_spec["allowedNamespaces"]):
             self.upset(USERS[team])
-            self.forget_revocations(USERS[team])
         if "keys" in self.cluster_spec:
             for user, time in self._early_requests.items():
                 if not any(
@@ -131,8 +139,9 @@ class Users(AccessPromises):
     def revoke(self, team):
         simulation, user = self.simulation, USERS[team]
         self._count += 1
+        self._may_get_principals.add(user)
         value, ending = f"{self._count} leaked", self.list_issued(user)
-        if "keys" in self.cluster_spec:
+        if self.is_external or "keys" in self.cluster_spec:
             self.upset(user)
             self.requests[value] = ending
         else:
@@ -169,8 +178,6 @@ class Users(AccessPromises):
         user = USERS[team]
         if password := self.list_issued(user)[0].password:
             self.upset(user)
-            if "revoke" not in self.simulation.get_status(user):  # as after a restore
-                self.forget_revocations(user)
             patch = {"data": encode_values({"password": password})}
             self.simulation.kubectl("patch", *to_secret_key(user), patch, manager="external-secrets")
 

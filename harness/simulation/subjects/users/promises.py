@@ -76,11 +76,6 @@ class AccessPromises(Subject):
         self._upset |= dict.fromkeys(users or USERS.values())
         self.clients = [one for one in self.clients if one.credentials.user not in self._upset]
 
-    def forget_revocations(self, user):
-        """An external Kafka has no record of them once the User's principals are gone."""
-        if self.is_external:
-            self.revoked = [one for one in self.revoked if one.user != user]
-
     def start_client(self, user):
         credentials = self.find_present(user)
         if credentials and user not in self._upset and credentials.find_principal(self.simulation):
@@ -91,13 +86,9 @@ class AccessPromises(Subject):
         self.requests.clear()
         self._check_foreign()
         self.foreign.clear()  # A status may claim a name again that was free in between.
-        # Later principals stay, as the manual says, if the backup has a User without any, or a cluster without keys.
+        # Later principals stay, as the manual says, if the backup has a User without any.
         unaware = [user for user in USERS.values() if "userName" not in self.simulation.get_status(user)]
-        lacks_keys = self.is_external and "keys" not in self.cluster_spec
-        self.issued = [
-            replace(one, uid=None) if one.user in unaware or (lacks_keys and one.login != one.user.name) else one
-            for one in self.issued
-        ]
+        self.issued = [replace(one, uid=None) if one.user in unaware else one for one in self.issued]
 
     def check(self):
         self._check_foreign()
@@ -236,14 +227,11 @@ class AccessPromises(Subject):
                 self.issued.append(credentials)
         elif key == user and (change == "DELETED" or "deletionTimestamp" in meta):
             self.upset(user)
-            self.forget_revocations(user)
         elif key == user:
             for client in self.clients:
                 if client.warned_by is None and self._is_about_to_end(client, body.get("status", {})):
                     client.warned_by = self.simulation.operator
             self.revoked += self.requests.pop(body.get("status", {}).get("revoke"), ())
-            if user.namespace not in self.cluster_spec.get("allowedNamespaces", ()):
-                self.forget_revocations(user)
         elif key == to_secret_key(user):
             self.upset(user)
 

@@ -44,7 +44,7 @@ async def test_a_deleted_cluster_stays_until_the_limit_has_ended(world: World, w
     restart_operator(world)
     await world.reconcile(CLUSTER)
     assert world.exists(CLUSTER)
-    await run_for(world)
+    await run_for(world, 30)
     await world.reconcile(CLUSTER)
     assert (find_quota(world), world.exists(CLUSTER), world.find_events("LimitKept")) == (None, False, [])
 
@@ -84,15 +84,6 @@ async def test_a_read_only_cluster_keeps_the_limit_until_the_command_is_run(worl
     world.kafka.set_quotas("shop", {RATE: own})
     await run_for(world, 60)
     assert not is_slowed(world, SHOP)
-
-
-async def test_the_cluster_has_its_finalizer_only_while_a_user_is_slowed(world: World) -> None:
-    await world.reconcile(CLUSTER)
-    assert world.get(CLUSTER)["metadata"]["finalizers"] == ["sluice.dev/messagingcluster"]
-    world.delete(BILLING)
-    await run_for(world)
-    await world.reconcile(CLUSTER)
-    assert not world.get(CLUSTER)["metadata"].get("finalizers")
 
 
 async def test_the_probe_stops_when_a_paused_cluster_becomes_read_only() -> None:
