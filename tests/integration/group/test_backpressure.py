@@ -19,10 +19,10 @@ from harness.manual.guides import manifests
 from harness.servers.kafka import KafkaCluster
 from harness.waiting import PATIENCE
 from sluice.api.objects import Key, key_of
-from sluice.plan.renames import GRACE
 from sluice.kube.errors import KubeError
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.renames import GRACE
 
 MINIMUM_QUOTA = 300_000
 
