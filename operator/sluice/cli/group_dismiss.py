@@ -161,7 +161,7 @@ def _require_dead_letters(plan: ReplayPlan, asked: Mapping[int, int], topic: str
 
 
 def _confirm(plan: ReplayPlan) -> bool:
-    letters = format_count(plan.offsets, "dead letter")
+    letters = f"at most {format_count(plan.offsets, 'dead letter')}"
     if is_interactive():
         return typer.confirm(f"Give up {letters}?", err=True)
     typer.echo(f"nothing was changed. To give up {letters}, add --yes", err=True)

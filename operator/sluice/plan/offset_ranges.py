@@ -4,6 +4,7 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from operator import itemgetter
 from typing import Final
 
@@ -43,13 +44,7 @@ class OffsetRanges:
     @classmethod
     def parse(cls, text: str) -> OffsetRanges:
         """Parse text such as ``3-5,9``, in which a range includes its last offset. Raises `ValueError`."""
-        ranges = []
-        for part in text.split(",") if text else ():
-            match = _RANGE.fullmatch(part)
-            if match is None or int(match[2] or match[1]) < int(match[1]):
-                raise ValueError(f"{part!r} is neither an offset nor an ascending range of offsets")
-            ranges.append((int(match[1]), int(match[2] or match[1]) + 1))
-        return cls.of(ranges)
+        return cls.of(map(_parse_range, text.split(",") if text else ()))
 
     def __str__(self) -> str:
         return ",".join(str(start) if end == start + 1 else f"{start}-{end - 1}" for start, end in self.ranges)
@@ -103,6 +98,14 @@ class OffsetRanges:
         """The first offset from ``offset`` on that isn't in the set."""
         index = bisect_right(self.ranges, offset, key=itemgetter(0))
         return max(offset, self.ranges[index - 1][1]) if index else offset
+
+
+@lru_cache(MOST_RANGES)  # the plans of scheduled Redrives repeat the same gaps
+def _parse_range(text: str) -> tuple[int, int]:
+    match = _RANGE.fullmatch(text)
+    if match is None or int(match[2] or match[1]) < int(match[1]):
+        raise ValueError(f"{text!r} is neither an offset nor an ascending range of offsets")
+    return int(match[1]), int(match[2] or match[1]) + 1
 
 
 NO_OFFSETS: Final = OffsetRanges()

@@ -7,7 +7,10 @@ import pytest
 
 from harness.scenarios.releases import FOURTH, SIXTH
 from sluice.api.objects import Key
+from sluice.api.replay_progress import ReplayProgress
 from sluice.api.replay_redrive import Destination
+from sluice.plan.offset_ranges import parse_by_partition
+from sluice.plan.replay.handled_dead_letters import describe_unsent
 from sluice.plan.replay.planning.earlier_replays import EarlierReplay, ReplayHashes
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource
@@ -90,3 +93,22 @@ def test_the_same_dead_letters_wait_after_the_redrives_of_0_6_0_as_in_that_relea
 
     assert waiting == run_in_release(find_waiting_after_each, texts, commit=SIXTH)
     assert set(waiting) == {"", "0-13", "4,9"}
+
+
+@pytest.mark.parametrize(
+    ("counts", "handled", "is_waiting"),
+    [
+        ({"records": 12, "exhausted": 2}, {"0": "0-11"}, True),
+        ({"records": 12, "exhausted": 2}, {"0": "0-13"}, False),
+        ({"records": 12, "exhausted": 2}, {}, False),
+        ({"records": 10, "exhausted": 2, "filtered": 2}, {"0": "0-9"}, True),
+        ({"records": 10, "exhausted": 2, "filtered": 2}, {"0": "0-11"}, False),
+        ({"records": 0, "unroutable": 14}, {"0": "0-13"}, True),
+    ],
+)
+def test_a_result_says_that_dead_letters_wait_unless_a_worker_of_0_6_0_has_passed_them(counts, handled, is_waiting):
+    measured = ReplayProgress.model_construct(**counts)
+
+    text = describe_unsent(2, make_plan(14), measured, parse_by_partition(handled))
+
+    assert ("still waiting" in text) is is_waiting

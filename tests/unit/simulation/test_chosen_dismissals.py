@@ -69,7 +69,7 @@ def test_only_the_chosen_dead_letters_are_given_up_and_every_report_has_their_nu
     assert "orders-dlq: 4 offsets" in entry_of(planned).text
     assert "0:1, 0:3-4, 1:2" in [fact.text for fact in entry_of(planned).plan]
     assert "up to 4 dead letters" in completed["message"]
-    assert "Handled by:    ReplayJob shop/hopeless, which gave up 4 dead letters" in team.run("show").stdout
+    assert "Handled by:    ReplayJob shop/hopeless, which gave up at most 4 dead letters" in team.run("show").stdout
     assert re.search(r"Completed +at most 4 ", simulation.command("replay", "list", "-n", "shop").stdout)
     plan = team.run("redrive", "--accept-reordering", "--dry-run").stdout
     assert "all records in the range, except at 4 offsets that the plan leaves out" in " ".join(plan.split())
@@ -128,7 +128,7 @@ def test_positions_that_no_longer_wait_are_left_out_and_reported(simulation, tea
 @pytest.mark.parametrize(
     ("flags", "code", "said"),
     [
-        (("--only", "0:1"), 1, "To give up 1 dead letter, add --yes"),
+        (("--only", "0:1"), 1, "To give up at most 1 dead letter, add --yes"),
         (("--only", "", "--yes"), 2, "the list is empty"),
         (("--only", "0:1", "--through", "1:1", "--yes"), 2, "set only one of --only and --through"),
         (("--only", "0:1-30", "--yes"), 1, "orders-dlq has no dead letter at 0:30"),

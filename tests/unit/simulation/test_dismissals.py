@@ -45,7 +45,7 @@ def test_dead_letters_that_were_given_up_no_longer_wait_and_are_still_there(simu
     assert simulation.get_condition(team.key, "DeadLettersWithinLimit")["status"] == "True"
     assert len(list_records(simulation.kafka, team.letters)) == 6
     assert not simulation.kubernetes.peek_all("Job")
-    assert "ReplayJob shop/hopeless, which gave up 6 dead letters" in team.run("redrive").stdout
+    assert "ReplayJob shop/hopeless, which gave up at most 6 dead letters" in team.run("redrive").stdout
     assert "no dead letters are waiting" in team.run("dismiss").stdout
 
     planned, *others = list_facts(simulation)
@@ -72,7 +72,7 @@ def test_dead_letters_that_were_given_up_can_be_sent_after_all(simulation, team)
 @pytest.mark.parametrize(
     ("flags", "code", "said"),
     [
-        ((), 1, "To give up 6 dead letters, add --yes"),
+        ((), 1, "To give up at most 6 dead letters, add --yes"),
         (("--dry-run",), 0, "up to 6 dead letters are waiting"),
         (("--through", "0:1", "--dry-run"), 0, "up to 2 dead letters are waiting in this range of orders-dlq"),
         (("-o", "yaml"), 0, "mode: Dismiss"),
@@ -94,7 +94,7 @@ def test_dead_letters_that_arrive_while_the_question_is_open_continue_to_wait(
     simulation, team, monkeypatch, answer, left
 ):
     def think(question, **_):
-        assert question == "Give up 6 dead letters?"
+        assert question == "Give up at most 6 dead letters?"
         team.fail(2)
         return answer
 

@@ -61,7 +61,7 @@ async def complete_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     measured, _ = measure_progress(plan, positions, None, context.clock())
     current.entry = current.entry.with_handled(positions)
     await _enter_end(job, current, LedgerState.COMPLETED, measured)
-    return status_messages.report_completed(job, plan, measured)
+    return status_messages.report_completed(job, plan, measured, current.entry.handled)
 
 
 async def complete_if_copied(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
@@ -173,7 +173,7 @@ async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     if entry.uid == job.uid:
         whole = {p.place: CommittedPosition(offset=p.end) for p in entry.plan.partitions}
         measured, _ = measure_progress(entry.plan, whole, None, current.context.clock())
-        return status_messages.report_completed(job, entry.plan, entry.apply_counts(measured))
+        return status_messages.report_completed(job, entry.plan, entry.apply_counts(measured), entry.handled)
     why = await _explain_recreated_topics(current, job, entry) or entry.refusal
     if why is not None:
         return status_messages.report_refused(why)

@@ -1,6 +1,6 @@
 """Tells whose a dead letter is, if several consumer groups have the same dead-letter topic."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -37,3 +37,8 @@ class SharingGroups(NamedTuple):
     def list_rivals(self, origins: Collection[str]) -> list[str]:
         """The other groups that read some of these topics."""
         return sorted(name for name, topics in self.topics.items() if name != self.own and {*topics} & {*origins})
+
+
+def collect_listed_topics(origins: Iterable[str], sharing: SharingGroups | None) -> frozenset[str]:
+    """A Redrive's origins, and the topics of the groups that share its dead-letter topic."""
+    return frozenset(origins).union(*(sharing.topics.values() if sharing else ()))

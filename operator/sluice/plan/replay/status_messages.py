@@ -16,6 +16,7 @@ from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.approval.approvers import describe_broken_glass
+from sluice.plan.offset_ranges import RangesByPartition
 from sluice.plan.replay.description.selection import list_filters
 from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
 from sluice.plan.replay.handled_dead_letters import count_unsent, describe_unrecorded, describe_unsent
@@ -237,14 +238,16 @@ def report_end(
     )
 
 
-def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:
-    """Report that all of the plan is in the target."""
+def report_completed(
+    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress, handled: RangesByPartition
+) -> ReplayReport:
+    """Report that all of the plan is in the target. ``handled`` is as in `LedgerEntry`."""
     goal, began = describe_written_targets(job.spec), _describe_break_glass(job)
     included = selects_unevaluated(job.spec)
     message = describe_outcome(goal, plan, measured, began, included=included, accepted=job.spec.accept or ())
     event: EventType = "Normal"
     if unsent := count_unsent(job.spec, measured):
-        message, event = f"{message}. {describe_unsent(unsent)}", "Warning"
+        message, event = f"{message}. {describe_unsent(unsent, plan, measured, handled)}", "Warning"
     report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, event, plan=plan, progress=measured)
     return replace(report, planned=describe_plan(job, plan))
 

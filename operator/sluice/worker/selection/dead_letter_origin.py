@@ -4,12 +4,13 @@ A record that fails again gets further headers of the same names. Most clients a
 front. Kafka Streams and Sluice have no retry topics, so only their latest headers count.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.dead_letters import CLOUD_STREAM_HEADERS, SOURCE_HEADER
 from sluice.plan.records.dead_letter_failures import CLOUD_STREAM, FailureHeaders, choose_failure, name_headers
+from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups
 
 if TYPE_CHECKING:
     from sluice.kafka.records.headers import Header  # with numpy, which the operator does without
@@ -38,12 +39,14 @@ class LetterFailure(NamedTuple):
     group: str | None = None
 
 
-def find_failure(format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes | None]]) -> LetterFailure:
-    """The failure that the names and values of a record's headers describe."""
+def find_failure(
+    format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes | None]], listed: Collection[str] = ()
+) -> LetterFailure:
+    """The failure that the names and values of a record's headers describe. ``listed``: as in `choose_failure`."""
     if format_ in (DeadLetterFormat.STREAMS, DeadLetterFormat.SLUICE):
         headers = list(dict(headers).items())
     in_order = headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers
-    chosen = choose_failure(((name, value) for name, value in in_order if value is not None), _NAMES[format_])
+    chosen = choose_failure(((name, value) for name, value in in_order if value is not None), _NAMES[format_], listed)
     if chosen is None:
         return LetterFailure()
     _, (topic, partition, offset, time, group) = chosen
@@ -63,25 +66,36 @@ def find_failure(format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes
     return LetterFailure(origin, time_ms, _text(group) or None)
 
 
-def find_failure_in_any_format(
-    own: DeadLetterFormat | None, headers: Sequence[tuple[bytes, bytes | None]]
-) -> LetterFailure:
-    """As `find_failure`, for a topic whose groups may use other formats than the ``own``.
+def find_failure_and_owner(
+    own: DeadLetterFormat | None,
+    headers: Sequence[tuple[bytes, bytes | None]],
+    sharing: SharingGroups,
+    listed: Collection[str],
+) -> tuple[LetterFailure, LetterOwner]:
+    """The failure and the owner of a dead letter, in a topic whose groups may use other formats than the ``own``.
 
-    Headers of several formats were inherited, except the last ones. Only SmallRye puts its headers in front.
+    Headers of several formats were inherited, except the last ones. But SmallRye puts its headers in front, so nothing
+    shows whether its failure or the other is the later one.
     """
-    formats = [_FORMATS[name] for name, _ in reversed(headers) if name in _FORMATS]
-    if own is DeadLetterFormat.SMALL_RYE:
-        formats.insert(0, own)
-    failures = (find_failure(format_, headers) for format_ in formats)
-    return next((failure for failure in failures if failure.origin), LetterFailure())
+    formats = dict.fromkeys(_FORMATS[name] for name, _ in reversed(headers) if name in _FORMATS)
+    found = {format_: one for format_ in formats if (one := find_failure(format_, headers, listed)).origin}
+    in_front = found.pop(DeadLetterFormat.SMALL_RYE, LetterFailure())
+    failure, other = next(iter(found.values()), LetterFailure()), in_front
+    if in_front.origin and (own is DeadLetterFormat.SMALL_RYE or not found):
+        failure, other = other, failure
+    owner = sharing.find_owner(failure.origin.topic if failure.origin else None, failure.group)
+    is_disputed = other.origin and sharing.find_owner(other.origin.topic, other.group) is not LetterOwner.OWN
+    is_unclear = is_disputed and owner is LetterOwner.OWN and not sharing.takes_unclear
+    return failure, LetterOwner.UNCLEAR if is_unclear else owner
 
 
-def read_letter_failure(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> LetterFailure:
+def read_letter_failure(
+    format_: DeadLetterFormat, data: bytes, headers: Sequence[Header], listed: Collection[str] = ()
+) -> LetterFailure:
     """As `find_failure`, from the places of a record's headers in ``data``. It copies no stack traces."""
     wanted = _WANTED[format_]
     return find_failure(
-        format_, [(h.name, None if h.null else data[h.begin : h.end]) for h in headers if h.name in wanted]
+        format_, [(h.name, None if h.null else data[h.begin : h.end]) for h in headers if h.name in wanted], listed
     )
 
 

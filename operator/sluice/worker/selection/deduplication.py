@@ -16,10 +16,11 @@ from sluice.api.replay_marks import SOURCE_HEADER
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import last_values, read_headers
+from sluice.plan.records.dead_letter_owners import collect_listed_topics
 from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import MAGIC, PREFIX
 from sluice.schema.schema import Schema
-from sluice.worker.selection.dead_letter_origin import read_origin
+from sluice.worker.selection.dead_letter_origin import read_letter_failure
 from sluice.worker.selection.decode_by_schema_version import apply_each, compile_versions, parse_json
 from sluice.worker.selection.deduplication_hash_table import (
     LOWEST,
@@ -115,7 +116,8 @@ class Deduplicator:
             return keyed, hashes
         format_, listed = DeadLetterFormat(self._redrive.format), {way.origin for way in self._redrive.ways}
         places = zip(*(one[keyed].tolist() for one in (columns.headers_at, columns.ends, columns.counts)), strict=True)
-        origins = (read_origin(format_, columns.data, read_headers(columns.data, *place)) for place in places)
+        data, known = columns.data, collect_listed_topics(listed, self._redrive.sharing)
+        origins = (read_letter_failure(format_, data, read_headers(data, *place), known).origin for place in places)
         scopes = [
             hash(origin.topic if origin and origin.topic in listed else (offset,))
             for origin, offset in zip(origins, columns.offsets[keyed].tolist(), strict=True)

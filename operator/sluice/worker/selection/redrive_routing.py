@@ -14,7 +14,7 @@ from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, read_headers
 from sluice.kafka.records.key_hashes import find_partitions
-from sluice.plan.records.dead_letter_owners import LetterOwner
+from sluice.plan.records.dead_letter_owners import LetterOwner, collect_listed_topics
 from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
@@ -23,7 +23,7 @@ from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import (
     RecordOrigin,
-    find_failure_in_any_format,
+    find_failure_and_owner,
     format_of,
     read_letter_failure,
 )
@@ -106,6 +106,7 @@ class RedriveRouting:
             )
             for way, first in zip(rules.ways, firsts, strict=False)
         }
+        self._listed = collect_listed_topics(self._ways, rules.sharing)
         origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
         restored_ms = {way.origin: way.restored_ms for way in rules.ways if way.restored_ms is not None}
         self.originals = OriginalRestorer(origin_ids, restored_ms) if origin_ids else None
@@ -202,7 +203,7 @@ class RedriveRouting:
         letters = []
         for at, end, count, offset, is_empty, has_key in rows:
             headers = read_headers(data, at, end, count)
-            origin, time_ms, _ = read_letter_failure(self._format, data, headers)
+            origin, time_ms, _ = read_letter_failure(self._format, data, headers, self._listed)
             owner = self._find_owner(data, headers)
             # Without a key and a value, it only points to its original, which is impossible without an offset.
             if is_empty and self.originals is not None and origin is not None and origin.offset is None:
@@ -216,8 +217,7 @@ class RedriveRouting:
         if self._rules.sharing is None:
             return LetterOwner.OWN
         values = [(header.name, data[header.begin : header.end]) for header in headers if not header.null]
-        origin, _, named = find_failure_in_any_format(self._format, values)
-        return self._rules.sharing.find_owner(origin.topic if origin else None, named)
+        return find_failure_and_owner(self._format, values, self._rules.sharing, self._listed)[1]
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition. `_by_key` then corrects it where the key decides."""

@@ -4,7 +4,8 @@ import pytest
 
 from sluice.api.choices import DeadLetterFormat
 from sluice.plan.browse.dead_letter_failure_text import read_failure
-from sluice.worker.selection.dead_letter_origin import LetterFailure, RecordOrigin, find_failure
+from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups
+from sluice.worker.selection.dead_letter_origin import LetterFailure, RecordOrigin, find_failure, find_failure_and_owner
 
 FAMILIES = ("kafka_dlt-original-", "kafka_original-", "x-original-")
 
@@ -19,8 +20,8 @@ def fail_in(topic, number, family="kafka_original-", group=None):
     return [*headers, ("kafka_dlt-original-consumer-group", group.encode())] if group else headers
 
 
-def find(headers, format_=DeadLetterFormat.SPRING):
-    return find_failure(format_, [(name.encode(), value) for name, value in headers])
+def find(headers, format_=DeadLetterFormat.SPRING, listed=()):
+    return find_failure(format_, [(name.encode(), value) for name, value in headers], listed)
 
 
 @pytest.mark.parametrize("inherited", FAMILIES)
@@ -53,6 +54,28 @@ def test_a_topic_that_isnt_named_as_a_retry_topic_of_the_earlier_one_is_the_orig
     found = find([*fail_in("orders", 1), *fail_in(topic, 2)])
 
     assert found.origin.topic == topic
+
+
+@pytest.mark.parametrize(("topic", "origin"), [("orders-retry", "orders-retry"), ("orders_retry_1000", "orders")])
+def test_a_listed_topic_is_an_origin_unless_smallrye_has_named_it(topic, origin):
+    found = find([*fail_in("orders", 1), *fail_in(topic, 2)], listed={"orders", topic})
+
+    assert found.origin.topic == origin
+
+
+@pytest.mark.parametrize(("own", "format_"), [("billing", "SmallRye"), ("shipping", "Spring")])
+@pytest.mark.parametrize(
+    ("is_shared", "is_accepted", "owner"),
+    [(True, False, LetterOwner.UNCLEAR), (True, True, LetterOwner.OWN), (False, False, LetterOwner.OWN)],
+)
+def test_headers_of_smallrye_and_of_another_group_leave_the_owner_unclear(own, format_, is_shared, is_accepted, owner):
+    headers = [("dead-letter-topic", b"orders"), ("dead-letter-partition", b"0"), *fail_in("shipments", 2)]
+    topics = {"billing": ["orders"], "shipping": ["shipments"]}
+    sharing = SharingGroups(own, topics if is_shared else {own: topics[own], "audit": ["logins"]}, is_accepted)
+
+    _, found = find_failure_and_owner(DeadLetterFormat(format_), [(n.encode(), v) for n, v in headers], sharing, ())
+
+    assert found is owner
 
 
 def test_a_damaged_latest_failure_doesnt_make_an_inherited_one_the_origin():

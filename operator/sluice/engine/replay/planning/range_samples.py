@@ -21,14 +21,14 @@ from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.records.records import Record, each_record, headers_of, key_and_value
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_ranges import NO_OFFSETS
-from sluice.plan.records.dead_letter_owners import LetterOwner
+from sluice.plan.records.dead_letter_owners import LetterOwner, collect_listed_topics
 from sluice.plan.records.offset_at_time import is_dated
 from sluice.plan.records.partitioner_inference import KeySample, infer_partitioner
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
 from sluice.plan.times import round_to_ms_or_none
-from sluice.worker.selection.dead_letter_origin import find_failure, find_failure_in_any_format
+from sluice.worker.selection.dead_letter_origin import find_failure, find_failure_and_owner
 
 _PARTITIONS: Final = 16
 """Partitions whose keys or sizes are sampled. The topics of one replay share them, but each gets at least two."""
@@ -56,6 +56,7 @@ class RangeSampler:
     ) -> None:
         self._read_at, self._spec, self._found, self._plan = read_at, spec, found, plan
         self._gaps, self._sharing = read_gaps(plan), read_sharing_groups(plan)
+        self._listed = collect_listed_topics((route.origin for route in plan.destinations or ()), self._sharing)
         self._parts = {TopicPartition(found.source.name, part.partition): part for part in parts}
         self._ranges = {place: self._find_remaining(part) for place, part in self._parts.items()}
         self._most = max(2, _PARTITIONS // len(plan.topics or [plan]))
@@ -83,9 +84,12 @@ class RangeSampler:
             return True
         redrive, headers = self._spec.redrive, _list_headers(record)
         counts = (parse_replay_count(value or b"") for name, value in headers if name == COUNT_HEADER.encode())
-        origin, _, group = (find_failure_in_any_format if self._sharing else find_failure)(redrive.format, headers)
-        if origin and self._sharing and self._sharing.find_owner(origin.topic, group) is LetterOwner.OTHER:
-            return False
+        if self._sharing is None:
+            origin = find_failure(redrive.format, headers, self._listed).origin
+        else:
+            (origin, _, _), owner = find_failure_and_owner(redrive.format, headers, self._sharing, self._listed)
+            if owner is LetterOwner.OTHER:
+                return False
         has_route = origin is not None and any(route.origin == origin.topic for route in redrive.topics)
         is_skipped = not has_route and redrive.on_unroutable is OnUnroutable.SKIP
         return not is_skipped and max(counts, default=0) < redrive.max_replays
@@ -124,7 +128,7 @@ class RangeSampler:
     def _read_time(self, record: Record) -> int:
         if self._spec.mode is not Mode.REDRIVE:
             return record.timestamp
-        original_ms = find_failure(self._spec.redrive.format, _list_headers(record)).time_ms
+        original_ms = find_failure(self._spec.redrive.format, _list_headers(record), self._listed).time_ms
         return record.timestamp if original_ms is None else original_ms
 
     async def read_whole(self) -> dict[int, int] | None:

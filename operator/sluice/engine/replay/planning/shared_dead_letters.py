@@ -16,11 +16,11 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.dead_letters import Headers
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups
+from sluice.plan.records.dead_letter_owners import LetterOwner, SharingGroups, collect_listed_topics
 from sluice.plan.replay.planning import shared_dead_letters
 from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.warnings.stored_warnings import add_warnings
-from sluice.worker.selection.dead_letter_origin import find_failure_in_any_format
+from sluice.worker.selection.dead_letter_origin import find_failure_and_owner
 
 
 def find_groups_of(context: Context, job: ReplayJob) -> SharingGroups:
@@ -49,12 +49,12 @@ async def add_sharing_groups(
     sharing = sharing._replace(topics={**sharing.topics, **merged})
     if len(sharing.topics.keys() - {""}) <= 1 and not earlier:
         return plan, 0
+    listed = collect_listed_topics((), sharing)
 
     def find_owner(headers: Headers) -> LetterOwner:
-        origin, _, named = find_failure_in_any_format(format_, headers)
-        owner = sharing.find_owner(origin.topic if origin else None, named)
+        (origin, _, named), owner = find_failure_and_owner(format_, headers, sharing, listed)
         is_stray = origin is None or origin.topic not in sharing.topics[sharing.own]
-        if owner is LetterOwner.OWN and is_stray and named != sharing.own and not job.spec.source.positions:
+        if is_stray and named != sharing.own and not job.spec.source.positions:
             return LetterOwner.OTHER  # it may be anybody's, unless a person has chosen it
         return owner
 
@@ -65,7 +65,7 @@ async def add_sharing_groups(
         owners.update(found.values())
     plan = shared_dead_letters.with_sharing_groups(plan, sharing)
     if owners[LetterOwner.UNCLEAR] and job.spec.source.positions is None:
-        rivals = sharing.list_rivals(sharing.topics[sharing.own])
+        rivals = sharing.list_rivals(sharing.topics[sharing.own]) or sharing.list_rivals(listed)
         warning = shared_dead_letters.warn_of_unclear_owners(
             topic.name, rivals, has_group=bool(sharing.own), is_dismissal=job.spec.mode is Mode.DISMISS
         )

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 from sluice.api.objects import Key
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
+from sluice.plan.replay.handled_dead_letters import is_selective, read_handled
 from sluice.plan.replay.planning.earlier_replays import NO_ID, EarlierReplay
 from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps
 from sluice.plan.replay.planning.shared_dead_letters import read_sharing_groups
@@ -54,8 +55,8 @@ class WaitingStart:
         self._firsts = firsts
         # Offsets in which no dead letter waits any more.
         self._passed: set[_Span] = set()
-        # Offsets that a replay from Waiting has left out.
-        self._left_out: set[_Span] = set()
+        # The ranges that replays from Waiting have left out, by partition. Most are the same in every plan.
+        self._left_out: defaultdict[int, set[tuple[int, int]]] = defaultdict(set)
         # Offsets in which another group has taken only its own dead letters, by that group and its origins.
         self._mixed: defaultdict[tuple[str, frozenset[str]], list[_Span]] = defaultdict(list)
         # The unread offsets of each replay that hasn't ended, by the replay's name.
@@ -74,6 +75,7 @@ class WaitingStart:
         Record the offsets that an unfinished replay has yet to read, the offsets in which no dead letter waits any
         more, and the replays that warnings have to mention.
         """
+        gaps = read_gaps(other.plan)
         if other.open:
             self._unfinished[other.name] = list(self._list_unread(other))
         if other.restored:
@@ -82,12 +84,12 @@ class WaitingStart:
             self._accepted.update(self._list_spans(list_planned_offsets(other.plan)))
         # A replay that started at Waiting shows that no dead letter waited before its start.
         if other.from_waiting and self._has_same_letters(other):
-            self._left_out.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
-            self._left_out.update(self._list_spans(read_gaps(other.plan)))
+            for part in other.plan.partitions:
+                self._left_out[part.partition].update([(0, part.start)], gaps.get(part.partition, NO_OFFSETS))
         # Such a Redrive's offsets count only where going back to them could send a dead letter twice.
         if other.hides_unroutable and not (other.counts.records and self._shares_origin(other)):
             return
-        handled = list(self._list_spans(_find_handled(other)))
+        handled = list(self._list_spans(_find_handled(other, gaps)))
         # The offsets include those of other groups' dead letters, and nothing tells which they are.
         if other.counts.foreign and not self._has_same_letters(other):
             self._mixed[other.plan.owner_group or "", other.origins] += handled
@@ -129,7 +131,8 @@ class WaitingStart:
 
     def _merge_passed(self) -> dict[int, OffsetRanges]:
         # A group's later replays leave out its mixed offsets, even if they no longer know of the other groups.
-        left_out, mixed = _merge_spans(self._left_out), _merge_spans(chain.from_iterable(self._mixed.values()))
+        left_out = {number: OffsetRanges.of(ranges) for number, ranges in self._left_out.items()}
+        mixed = _merge_spans(chain.from_iterable(self._mixed.values()))
         passed = _merge_spans(self._passed)
         return {
             number: passed.get(number, NO_OFFSETS) | (left_out.get(number, NO_OFFSETS) - mixed.get(number, NO_OFFSETS))
@@ -207,31 +210,30 @@ def _overlaps(offsets: RangesByPartition, spans: Iterable[_Span]) -> bool:
 
 
 def _has_sent_all_waiting_again(other: EarlierReplay) -> bool:
-    has_selected_all = not other.counts.filtered and not any(map(other.plan.has_times, other.plan.partitions))
+    has_selected_all = not is_selective(other.plan, other.counts.filtered)
     return has_selected_all and bool(find_warnings(other.plan, WarningCode.WAITING_AGAIN))
 
 
-def _find_handled(other: EarlierReplay) -> dict[int, OffsetRanges]:
+def _find_handled(other: EarlierReplay, gaps: RangesByPartition) -> dict[int, OffsetRanges]:
     """The offsets that a Redrive is known to have handled, or that a dismissal has given up."""
     if not other.known:
         return {}
     plan = other.plan
     if other.finished and other.handled and not plan.destinations:  # the last marker is beyond the dismissal's plan
         return dict(other.handled)
-    planned = list_planned_offsets(plan)
     handled = {}
     for part in plan.partitions:
-        # Earlier releases recorded no offsets for a Redrive that had selected its whole range.
-        unrecorded = NO_OFFSETS if other.counts.filtered or plan.has_times(part) else planned[part.partition]
-        offsets = other.handled.get(part.partition, unrecorded) & planned[part.partition]
-        handled[part.partition] = offsets.within(part.start, other.copied[part.place])
+        offsets = read_handled(plan, other.counts.filtered, other.handled, part)
+        end = min(part.end, other.copied[part.place])
+        handled[part.partition] = offsets.within(part.start, end) - gaps.get(part.partition, NO_OFFSETS)
     return handled
 
 
 def _describe_taker(other: EarlierReplay) -> str:
     targets = sorted({route.target for route in other.plan.destinations or ()})
     if not targets:
-        return f"ReplayJob {other.name}, which gave up {format_count(other.plan.offsets, 'dead letter')} {other.when}"
+        letters = format_count(other.plan.offsets, "dead letter")
+        return f"ReplayJob {other.name}, which gave up at most {letters} {other.when}"
     sent = format_count(other.counts.records, "record")
     return f"ReplayJob {other.name}, which sent {sent} to {join_some(targets)} {other.when}"
 
