@@ -313,8 +313,6 @@ async def test_a_revoked_password_stays_revoked_when_an_older_backup_comes_back(
     await reconcile_often(world, key)
     await archive_kafka(world)
     await lose_everything(world)
-    assert "user shop were revoked, but without spec.keys" in (await advance(world))["message"]
-    world.merge(CLUSTER, {"spec": {"keys": {}}})
     assert (await advance(world))["phase"] == "Completed"
     user["metadata"]["uid"] = "from-the-backup"
     world.store(user if with_status else {**user, "status": {}})

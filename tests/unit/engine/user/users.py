@@ -207,10 +207,11 @@ def has_all_access(world: World, secret: Secret) -> bool:
 
 
 def list_known_names(world: World) -> set[str]:
-    """Names of which Kafka has anything."""
+    """Names of which Kafka has anything, apart from the lasting record of a revocation."""
     quotas = {entity if isinstance(entity, str) else dict(entity)["user"] for entity in world.kafka.quotas}
     having = quotas | world.kafka.credentials.keys()
-    return having | {acl.principal.removeprefix("User:") for acl in world.acls}
+    principals = {acl.principal for acl in world.acls if not acl.principal.startswith("LastRevocation:")}
+    return having | {principal.removeprefix("User:") for principal in principals}
 
 
 def lead_elsewhere(world: World, *, day=10):
