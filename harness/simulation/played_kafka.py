@@ -129,9 +129,13 @@ class PlayedKafka:
         )
         return {key: values[key] for key in keys if key in values}
 
-    async def alter_broker_configs(self, changes: dict[str, str | None], *, broker: int | None = None) -> None:
+    async def alter_broker_configs(
+        self, changes: dict[str, str | None], *, broker: int | None = None, validate_only: bool = False
+    ) -> None:
         if bad := self.refuses & changes.keys():
             raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"all brokers: invalid value for {sorted(bad)[0]}")
+        if validate_only:
+            return
         self.fence()
         stored = self.defaults if broker is None else self.own.setdefault(broker, {})
         for key, value in changes.items():

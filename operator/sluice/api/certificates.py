@@ -82,7 +82,7 @@ class FirstExpiry(Model):
 
 
 class KeysStatus(Model):
-    """The certificates and CAs of a cluster with `spec.keys`."""
+    """The certificates and CAs of a cluster that Sluice runs."""
 
     certificates: KeyStatus = Field(default=KeyStatus(), description="Certificates of the brokers' listeners.")
     ca: KeyStatus = Field(

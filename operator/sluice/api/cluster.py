@@ -154,11 +154,6 @@ class MessagingClusterSpec(Model):
             "the listener names controller and replication are reserved for Sluice: choose another name",
         ),
         cel(
-            "has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount', 'OIDC']))",
-            "a listener with token authentication requires spec.keys, which loads Sluice's authentication classes "
-            "into the brokers: add keys: {} to the spec",
-        ),
-        cel(
             "!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime) || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))",
             "Sluice doesn't manage the certificates and CAs of an external cluster: in spec.keys, set only keys.users",
         ),
@@ -170,16 +165,6 @@ class MessagingClusterSpec(Model):
         cel(
             "!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
             "keys.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the field",
-        ),
-        cel(
-            "has(self.keys) || self.listeners.all(l, !has(l.certificate))",
-            "a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys: {} "
-            "to the spec",
-        ),
-        cel(
-            "has(self.keys) || has(self.external) || self.listeners.all(l, l.authentication != 'None')",
-            "a listener without authentication requires spec.keys, which loads Sluice's authentication classes into "
-            "the brokers: add keys: {} to the spec",
         ),
         cel(
             "self.networkPolicy.enabled || self.listeners.all(l, !has(l.clientPeers))",
@@ -334,10 +319,8 @@ class MessagingClusterSpec(Model):
     )
     keys: ClusterKeys | None = Field(
         default=None,
-        description="Enables rotation of the cluster's certificates and CAs without restarts, and rotation and "
-        "revocation of Users' credentials. Set it to `{}` to rotate and revoke on request. Adding the field "
-        "to a running cluster restarts each node twice. For an external cluster, only `keys.users` can be "
-        "set.",
+        description="Lifetimes of the cluster's certificates and CAs, your own CAs, and defaults for the rotation of "
+        "Users' credentials. For an external cluster, only `keys.users` can be set.",
     )
     regions: list[Region] | None = Field(
         default=None,

@@ -78,6 +78,13 @@ class ListenerStatus(Model):
         return self.tls is not False
 
 
+class CheckedImage(Model):
+    """The result of checking a custom broker image."""
+
+    name: str = Field(description="The value of `spec.image` that was checked.")
+    has_login_classes: bool = Field(description="Whether the image contains the Java classes for key rotation.")
+
+
 class MessagingClusterStatus(Status):
     """Observed state of a cluster."""
 
@@ -139,16 +146,17 @@ class MessagingClusterStatus(Status):
     logins: bool | None = Field(
         default=None,
         description="True once all nodes support several sets of credentials (logins) for one User. Rotating and "
-        "revoking credentials (`spec.keys`) requires this support. Once true, the field remains true.",
+        "revoking credentials requires this support. Once true, the field remains true.",
     )
+    checked_image: CheckedImage | None = Field(default=None, description="Whether `spec.image` supports key rotation.")
     keys: KeysStatus | None = Field(
         default=None,
-        description="Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).",
+        description="Ages of the cluster's certificates and CAs, and the progress of their rotation.",
     )
     first_expiry: FirstExpiry | None = Field(
         default=None,
         description="The certificate that expires first, among the cluster's CAs, its nodes' certificates and the "
-        "certificates that you provide for listeners. Also set without `spec.keys`.",
+        "certificates that you provide for listeners.",
     )
     restore: RestoreStatus | None = Field(
         default=None, description="Status of the restore from an archive (`spec.restoreFrom`)."

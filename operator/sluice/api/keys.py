@@ -60,7 +60,7 @@ class UserKeys(Model):
         default=None,
         description="After a rotation, the previous credentials become invalid once no client has been connected with "
         "them for this long. On an external cluster, they remain valid until the next rotation. Default: "
-        "`1d`.",
+        "`1d`, but a certificate that Sluice has renewed without a `certificateLifetime` remains valid until it expires.",
     )
     max_overlap: Duration | None = Field(
         default=None,

@@ -205,8 +205,7 @@ class Listener(Model):
     ] = Field(
         default=AuthenticationType.TLS,
         description="How clients authenticate: with a certificate (mTLS), a password (SCRAM), a token from Kubernetes "
-        "(`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener). Tokens and `None` "
-        "require `spec.keys`.",
+        "(`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener).",
     )
     tls: bool = Field(
         default=True,
@@ -294,7 +293,7 @@ class Listener(Model):
     )
     certificate: ListenerCertificate | None = Field(
         default=None,
-        description="A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`. Setting or "
+        description="A certificate from your own PKI, instead of one that Sluice signs. Setting or "
         "renewing the certificate doesn't restart any nodes.",
     )
 

@@ -285,7 +285,7 @@ class UserSpec(Model):
     keys: UserKeys | None = Field(
         default=None,
         description="When the credentials are rotated. Each field overrides the same field in the cluster's "
-        "`spec.keys.users`. The cluster needs `spec.keys`.",
+        "`spec.keys.users`. An external cluster needs `spec.keys`.",
     )
     secret_name: str | None = Field(
         default=None,
@@ -349,9 +349,7 @@ class UserStatus(Status):
         default=None,
         description="The quota that limits this user's writes. Present only while ConsumerGroups throttle the user.",
     )
-    login: Login | None = Field(
-        default=None, description="The current login (the credentials in the Secret), if the cluster has `spec.keys`."
-    )
+    login: Login | None = Field(default=None, description="The current login (the credentials in the Secret).")
     next_login: NextLogin | None = Field(
         default=None, description="The login that is about to replace the one in the Secret."
     )
@@ -385,7 +383,7 @@ class UserStatus(Status):
     ignored_requests: dict[str, str] | None = Field(
         default=None,
         description="Rotation and revocation requests (annotations) that Sluice couldn't carry out when they were made, "
-        "for example because the cluster had no `spec.keys`. They aren't carried out later.",
+        "for example because the cluster didn't support key rotation. They aren't carried out later.",
     )
     secret_repairs: int | None = Field(
         default=None,

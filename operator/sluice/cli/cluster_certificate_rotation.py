@@ -22,6 +22,7 @@ from sluice.cli.printing import print_note
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.times import format_duration
 from sluice.plan.user.old_login_removal import list_clients_without_reload
 
@@ -95,11 +96,7 @@ def explain_refused_rotation(cluster: Cluster) -> str | None:
         return "the cluster is external, so Sluice doesn't manage its certificates"
     if cluster.paused:
         return f"the cluster is paused: remove its {PAUSED_ANNOTATION} annotation first"
-    if cluster.status.keys is not None:
-        return None
-    if cluster.spec.keys is None:
-        return "the cluster has no spec.keys. Add keys: {} to its spec, which restarts each Kafka node twice"
-    return "its brokers can't reload certificates yet: wait until the restarts that enable spec.keys have finished"
+    return explain_missing_keys(cluster) if cluster.status.keys is None else None
 
 
 def _current_step(status: KeysStatus, subject: Subject) -> str | None:

@@ -142,7 +142,7 @@ def _quote_ready(user: User) -> str:
 def _explain_no_keys(user: User) -> str:
     if user.spec.authentication is AuthenticationType.EXTERNAL:
         return "Sluice doesn't manage the credentials of a User with authentication: External"
-    return f"MessagingCluster {user.spec.cluster_ref.name} has no spec.keys: ask its owner to set keys: {{}}"
+    return f"MessagingCluster {user.spec.cluster_ref.name} didn't support key rotation: ask its owner to enable it"
 
 
 def describe_confirmed(user: User, cluster: Cluster | None, *, revoke: bool) -> str:

@@ -160,6 +160,11 @@ def stamp_origin(target: MutableBody, *, asked: str, release: str) -> MutableBod
     return _add_annotations(target, {labels.ORIGIN_ANNOTATION: f"{asked} {release}"})
 
 
+def release_of(stateful_set: Mapping[str, Any]) -> str:
+    """The hash of the release that made a StatefulSet; empty if it is unknown."""
+    return (_annotation(stateful_set, labels.ORIGIN_ANNOTATION) or "").partition(" ")[2]
+
+
 def only_release_differs(present: Mapping[str, Any], target: Mapping[str, Any]) -> bool:
     """Whether two StatefulSets of a node come from the same spec, but from different releases; False if unknown."""
     before, _, present_release = (_annotation(present, labels.ORIGIN_ANNOTATION) or "").partition(" ")

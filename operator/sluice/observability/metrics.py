@@ -80,7 +80,7 @@ class Metrics:
         )
         self.certificate_renewal = gauge(
             "sluice_certificate_renewal_timestamp_seconds",
-            "When Sluice renews the certificates in a Secret of a cluster with `spec.keys`, or of one of its Users.",
+            "When Sluice renews the certificates in a Secret of a cluster with key rotation, or of one of its Users.",
             ["kind", "namespace", "name", "secret"],
         )
         self.login_end = gauge(

@@ -19,7 +19,6 @@ from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.handlers import startup
 from sluice.kafka.errors import KafkaError
-from sluice.kafka.tls_handshake import Handshake
 from sluice.kube.errors import KubeError
 
 _JUMPS = (6, 70, 400, 1800, 7200)
@@ -28,10 +27,6 @@ _MOMENT = 0.15
 _MOST_RECONCILIATIONS = 800
 """In one history, which usually has about a hundred."""
 _LONGEST_HEALING = 24 * 3600
-
-
-async def _shake_no_hands(*_):
-    return Handshake(None, "no answer")
 
 
 class ProductionCluster(Subject):
@@ -199,7 +194,7 @@ class ProductionCluster(Subject):
             context,
             probing,
             read=self.read_node,
-            shake=_shake_no_hands,
+            shake=self.image.shake_hands,
             read_recovery=self.image.read_recovery,
             read_levels=self.image.read_levels,
         )

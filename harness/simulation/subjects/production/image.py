@@ -10,6 +10,7 @@ from harness.simulation.subjects.production.pod_status import State
 from harness.simulation.subjects.users.credentials import read_secret
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.supervisors import StrayBatch, StrayEvidence, StrayFolder, SupervisorError
+from sluice.kafka.tls_handshake import Handshake
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import LogRecovery
 
@@ -43,6 +44,15 @@ class PlayedImage:
             raise KafkaUnreachableError(f"{address} doesn't answer")
         assert (node, port) == (process.id, "9091" if process.is_broker else "9090")
         return {name: level for name, level in self.list_loggers(process).items() if name in loggers}
+
+    async def shake_hands(self, host, _port, _cert_pem, _key_pem):
+        """A serving broker has loaded its latest files. The theme ``keys`` has brokers that take their time."""
+        process = self._find(host)
+        if process is None or process.state is not State.SERVING:
+            return Handshake(None, "no answer")
+        name = f"{process.name.removesuffix('-0')}-listeners"
+        secret = self._simulation.kubernetes.peek("Secret", CLUSTER.namespace, name)
+        return Handshake(read_secret(secret).get("keystore-replication.pem"))
 
     async def read_recovery(self, address):
         process = self._find(address.partition(":")[0])

@@ -1346,8 +1346,7 @@ spec:
                     authentication:
                       default: TLS
                       description: 'How clients authenticate: with a certificate (mTLS), a password (SCRAM), a token from
-                        Kubernetes (`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener).
-                        Tokens and `None` require `spec.keys`.'
+                        Kubernetes (`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener).'
                       enum:
                       - TLS
                       - SCRAM-SHA-512
@@ -1649,8 +1648,8 @@ spec:
                       - brokerHost
                       type: object
                     certificate:
-                      description: A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`.
-                        Setting or renewing the certificate doesn't restart any nodes.
+                      description: A certificate from your own PKI, instead of one that Sluice signs. Setting or renewing
+                        the certificate doesn't restart any nodes.
                       properties:
                         secretName:
                           maxLength: 253
@@ -3446,9 +3445,8 @@ spec:
                 - message: 'the credentials in secretName would be sent unencrypted: use a url that begins with https://'
                   rule: '!has(self.secretName) || self.url.startsWith(''https://'')'
               keys:
-                description: Enables rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
-                  of Users' credentials. Set it to `{}` to rotate and revoke on request. Adding the field to a running cluster
-                  restarts each node twice. For an external cluster, only `keys.users` can be set.
+                description: Lifetimes of the cluster's certificates and CAs, your own CAs, and defaults for the rotation
+                  of Users' credentials. For an external cluster, only `keys.users` can be set.
                 properties:
                   certificateLifetime:
                     maxLength: 32
@@ -3676,7 +3674,8 @@ spec:
                         type: string
                         description: 'After a rotation, the previous credentials become invalid once no client has been connected
                           with them for this long. On an external cluster, they remain valid until the next rotation. Default:
-                          `1d`.'
+                          `1d`, but a certificate that Sluice has renewed without a `certificateLifetime` remains valid until
+                          it expires.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                           message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
@@ -4000,10 +3999,6 @@ spec:
               rule: self.listeners.all(a, self.listeners.filter(b, a.port == b.port).size() == 1)
             - message: 'the listener names controller and replication are reserved for Sluice: choose another name'
               rule: self.listeners.all(a, !(a.name in ['controller', 'replication']))
-            - message: 'a listener with token authentication requires spec.keys, which loads Sluice''s authentication classes
-                into the brokers: add keys: {} to the spec'
-              rule: has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount',
-                'OIDC']))
             - message: 'Sluice doesn''t manage the certificates and CAs of an external cluster: in spec.keys, set only keys.users'
               rule: '!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime)
                 || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))'
@@ -4014,12 +4009,6 @@ spec:
             - message: 'keys.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the field'
               rule: '!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows)
                 && size(self.maintenanceWindows) > 0)'
-            - message: 'a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys:
-                {} to the spec'
-              rule: has(self.keys) || self.listeners.all(l, !has(l.certificate))
-            - message: 'a listener without authentication requires spec.keys, which loads Sluice''s authentication classes
-                into the brokers: add keys: {} to the spec'
-              rule: has(self.keys) || has(self.external) || self.listeners.all(l, l.authentication != 'None')
             - message: 'a listener''s clientPeers have no effect without NetworkPolicies: remove clientPeers, or remove networkPolicy.enabled:
                 false'
               rule: self.networkPolicy.enabled || self.listeners.all(l, !has(l.clientPeers))
@@ -4572,9 +4561,22 @@ spec:
               logins:
                 type: boolean
                 description: True once all nodes support several sets of credentials (logins) for one User. Rotating and revoking
-                  credentials (`spec.keys`) requires this support. Once true, the field remains true.
+                  credentials requires this support. Once true, the field remains true.
+              checkedImage:
+                description: Whether `spec.image` supports key rotation.
+                properties:
+                  name:
+                    description: The value of `spec.image` that was checked.
+                    type: string
+                  hasLoginClasses:
+                    description: Whether the image contains the Java classes for key rotation.
+                    type: boolean
+                required:
+                - name
+                - hasLoginClasses
+                type: object
               keys:
-                description: Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).
+                description: Ages of the cluster's certificates and CAs, and the progress of their rotation.
                 properties:
                   certificates:
                     description: Certificates of the brokers' listeners.
@@ -4735,7 +4737,7 @@ spec:
                 type: object
               firstExpiry:
                 description: The certificate that expires first, among the cluster's CAs, its nodes' certificates and the
-                  certificates that you provide for listeners. Also set without `spec.keys`.
+                  certificates that you provide for listeners.
                 properties:
                   certificate:
                     description: Which certificate it is, in words.

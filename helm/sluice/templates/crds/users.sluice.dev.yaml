@@ -252,7 +252,7 @@ spec:
                 type: object
               keys:
                 description: When the credentials are rotated. Each field overrides the same field in the cluster's `spec.keys.users`.
-                  The cluster needs `spec.keys`.
+                  An external cluster needs `spec.keys`.
                 properties:
                   passwordLifetime:
                     maxLength: 32
@@ -277,7 +277,8 @@ spec:
                     type: string
                     description: 'After a rotation, the previous credentials become invalid once no client has been connected
                       with them for this long. On an external cluster, they remain valid until the next rotation. Default:
-                      `1d`.'
+                      `1d`, but a certificate that Sluice has renewed without a `certificateLifetime` remains valid until
+                      it expires.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                       message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
@@ -567,7 +568,7 @@ spec:
                 - bytesPerSecond
                 type: object
               login:
-                description: The current login (the credentials in the Secret), if the cluster has `spec.keys`.
+                description: The current login (the credentials in the Secret).
                 properties:
                   name:
                     description: User name for SCRAM, or common name of the certificate.
@@ -816,7 +817,7 @@ spec:
                   type: string
                 type: object
                 description: Rotation and revocation requests (annotations) that Sluice couldn't carry out when they were
-                  made, for example because the cluster had no `spec.keys`. They aren't carried out later.
+                  made, for example because the cluster didn't support key rotation. They aren't carried out later.
               secretRepairs:
                 type: integer
                 description: Number of consecutive rotations that were needed because something else had changed or deleted

@@ -188,7 +188,7 @@ class DoctorCollector:
         command = f"kubectl -n {namespace} describe messagingclusters.sluice.dev {name}"
         status = status_of(cluster or {})
         if keys := status.get("keys"):
-            # With spec.keys, certificates may be valid for only minutes. So report only those whose renewal is overdue.
+            # Certificates may be valid for only minutes. So report only those whose renewal is overdue.
             minute_ago = format_time(datetime.now(UTC) - timedelta(minutes=1))
             late = [state for state in keys.values() if "expires" in state and state.get("renewAt", "") < minute_ago]
             return [CertificateExpiry(self._key, datetime.fromisoformat(state["expires"]), command) for state in late]

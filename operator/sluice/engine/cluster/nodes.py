@@ -61,6 +61,7 @@ from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.cluster.nodes.kafka_container_status import has_sidecars
 from sluice.plan.cluster.storage import volumes
 from sluice.plan.cluster.upgrade import node_revisions
+from sluice.plan.login_classes import check_image, wants_keys
 from sluice.plan.problem import Problem
 
 _FILE_PARTS: Final = (node_files.CONFIG_PART, node_files.TLS_PART, node_files.LISTENERS_PART)
@@ -334,6 +335,10 @@ class NodeBuilder:
         if kept is not None and kept.broker == node.id:
             body = {**body, "spec": {**body["spec"], "replicas": 0}}
         release = hash_release(self._context.settings)
+        present = self._objects.get("StatefulSet", node.name)
+        if check_image(self._cluster) is None and present is not None and revision.has_same_design(present, body):
+            # If the image turns out to have the classes, keys are part of the new release, and wait with it.
+            release = revision.release_of(present) or release
         return revision.stamp_origin(body, asked=hash_pool_spec(spec, node.pool), release=release)
 
     def _has_sidecars(self, brokers: Sequence[Node]) -> bool:
@@ -428,7 +433,7 @@ class NodeBuilder:
             controllers=self._controllers(desired),
             brokers=desired.count_brokers_for_defaults(self._cluster.spec),
             config=self._cluster.spec.config,
-            logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
+            logins=self._identity.logins or wants_keys(self._cluster),
             tokens=self._tokens,
             reloads=self._keys.reloads,
         )

@@ -107,9 +107,9 @@ def _secret_names(cluster: Cluster) -> list[str]:
         names.ca_cert_secret,
         names.operator_secret,
         names.node_tls_secret,
+        names.cluster_issuer_secret,
+        names.quorum_ca_secret,
     ]
-    if cluster.spec.keys is not None or cluster.status.logins:
-        needed += [names.cluster_issuer_secret, names.quorum_ca_secret]
     return [name_of(cluster.name) for name_of in needed]
 
 

@@ -45,6 +45,7 @@ from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.pods.pod_health import pod_health
 from sluice.plan.cluster.storage.shared_file_systems import measure_claim
 from sluice.plan.cluster.upgrade import node_revisions
+from sluice.plan.login_classes import wants_keys
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.pod_start_problems import explain_wait, find_refusal, is_late
 from sluice.plan.problem import Problem
@@ -247,7 +248,7 @@ async def note_logins(objects: ClusterObjects, known: ClusterIdentity, view: Nod
     cluster = objects.cluster
     if known.logins:
         return known
-    arrived = cluster.spec.keys is not None and view.at_rest and view.ready and _all_nodes_have_logins(objects)
+    arrived = wants_keys(cluster) and view.at_rest and view.ready and _all_nodes_have_logins(objects)
     if arrived or cluster.status.logins:  # (an identity that was lost, and created again from the volumes)
         return await record_identity(objects, dataclasses.replace(known, logins=True))
     return known

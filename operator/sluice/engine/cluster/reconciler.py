@@ -29,6 +29,7 @@ from sluice.engine.cluster.failover.sick_leader_stops import (
     track_stops,
 )
 from sluice.engine.cluster.failover.sick_leaders import SickLeaderWatch
+from sluice.engine.cluster.image_check import ask_for_login_classes
 from sluice.engine.cluster.kafka_admin_steps import RunningKafka
 from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
@@ -294,6 +295,7 @@ class ClusterReconciler:
             sick=report_sick_leaders(context, objects, kafka, decided),
             growth=growth,
             bootstrap=bootstrap,
+            checked_image=await ask_for_login_classes(context, objects, decided.view),
         )
         report = await self._run_checks(cluster, objects, report)
         report = replace(report, restore=await self._advance_restore(cluster, objects, report))

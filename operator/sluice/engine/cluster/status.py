@@ -8,6 +8,7 @@ from typing import Final
 
 from sluice.api.base import ANNOTATE_COMMAND, Condition, ConditionType
 from sluice.api.cluster import MessagingClusterStatus, NodeStatus
+from sluice.api.cluster_status import CheckedImage
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.node_requests import DrainState
 from sluice.api.objects import Cluster
@@ -37,6 +38,7 @@ from sluice.plan.cluster.storage.disk_forecast import add_full_disks
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.handover.closure import ClusterClosure, was_demoted
+from sluice.plan.login_classes import check_image, explain_missing_keys
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.listed_stray_folders import limit_listed_folders
 from sluice.plan.replicas.rebalance_admission import read_rebalance_token
@@ -75,10 +77,6 @@ _TRANSFERS: Final = {
     Transfer.FILLING: "moving replicas to",
     Transfer.BALANCING: "replicas are being balanced across",
 }
-_LOGINS_STAY: Final = (
-    "spec.keys was removed, but nodes keep Sluice's Java classes for authentication, because Users' credentials and"
-    " revocations depend on them"
-)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,6 +115,7 @@ class ClusterReport:
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
     sick: SickLeaderReport = field(default_factory=SickLeaderReport)
     advice: RebalanceAdviceStatus | None = None
+    checked_image: CheckedImage | None = None
     restore: RestoreResult | None = None
     closure: ClusterClosure | None = None
 
@@ -445,6 +444,7 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         sick_leader_stops=list(report.sick.stops),
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,
+        checked_image=report.checked_image,
         keys=report.observed.keys.status,
         first_expiry=report.observed.keys.first_expiry,
         upgrade=view.upgrade,
@@ -511,7 +511,7 @@ def _principal_conditions(cluster: Cluster, notes: Sequence[str], now: datetime)
 
 def _with_notes(cluster: Cluster, report: ClusterReport, message: str) -> str:
     """Append warnings to the Ready message, such as spec conflicts, which admission refuses in new specs only."""
-    kept = [_LOGINS_STAY] if report.kafka.identity.logins and cluster.spec.keys is None else []
+    kept = [explain_missing_keys(cluster)] if check_image(cluster) is False else []
     keys = [*report.observed.keys.notes(), *describe_ignored_requests(cluster.annotations, report.observed.keys.status)]
     kept += [one.message for one in report.log_levels if one.reason == Reason.LOG_LEVELS_IGNORED]
     kept += [one.message for one in report.open_listener_support if one.status == "False"]

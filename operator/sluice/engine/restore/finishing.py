@@ -27,6 +27,7 @@ from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, list_leaderless
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.restore import revocation_and_hold_acls
 from sluice.plan.restore.description import list_approved_fields
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
@@ -293,9 +294,8 @@ async def _restore_markers(current: RestorePass, record: RestoreRecord) -> list[
 
     if revoked and not revocation_and_hold_acls.can_revoke(cluster):
         why = (
-            f"the credentials of {name_items('user', sorted(revoked))} were revoked, but without spec.keys this "
-            "cluster would accept them again if they were restored from a backup. In the MessagingCluster's spec, "
-            f"set keys: {{}}"
+            f"the credentials of {name_items('user', sorted(revoked))} were revoked, and this cluster would accept "
+            f"them again if they were restored from a backup: {explain_missing_keys(cluster)}"
         )
         if cluster.spec.restore_from is not None:
             raise block_restore(why)

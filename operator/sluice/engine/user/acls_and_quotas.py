@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 from sluice.api.capabilities import Capability
 from sluice.api.objects import Cluster, Key, User
@@ -37,10 +37,13 @@ from sluice.plan.user.login_names import (
     login_stem,
     logins_in,
     logins_principal,
+    old_certificate_acl,
+    old_certificate_principal,
     revocation_acl,
     revocations_in,
     revocations_principal,
 )
+from sluice.plan.user.old_login_removal import find_previous_login, login_expiry
 from sluice.plan.user.open_listeners import list_markable_listeners
 from sluice.plan.user.scram import PLACEHOLDER_ITERATIONS, SCRAM, has_own_mark, scram_mechanisms
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl, subjects_in, subjects_principal
@@ -255,6 +258,21 @@ async def record_revocation(
         await admin.create_acls([last_revocation_acl(name, recorded[-1], external=external)])
     if recorded[:-1]:
         await admin.delete_acls([last_revocation_acl(name, record, external=external) for record in recorded[:-1]])
+
+
+async def record_old_certificate(admin: KafkaAdmin, user: User) -> None:
+    """Record the certificate that a User has for its plain name, if any, before that login ends."""
+    name = user_name(user)
+    previous = find_previous_login(user, name)
+    if expiry := previous.certificate_not_after if previous else login_expiry(user, name):
+        await admin.create_acls([old_certificate_acl(name, expiry)])
+
+
+async def find_old_certificate(admin: KafkaAdmin, name: str, now: datetime) -> datetime | None:
+    """The time until which an earlier User's certificate would work if this name became a login; None if never."""
+    acls = await admin.describe_acls(old_certificate_principal(name))
+    seconds = max((int(acl.name) for acl in acls if acl.name.isdecimal()), default=0)
+    return datetime.fromtimestamp(seconds, UTC) if seconds > now.timestamp() else None
 
 
 async def release_subjects(admin: KafkaAdmin, name: str, subjects: Sequence[str]) -> None:

@@ -18,7 +18,13 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.user.acls_and_quotas import observe_users, remove_access, require_known_passwords, restore_quota
+from sluice.engine.user.acls_and_quotas import (
+    observe_users,
+    record_old_certificate,
+    remove_access,
+    require_known_passwords,
+    restore_quota,
+)
 from sluice.engine.user.adoption import is_created_by_sluice
 from sluice.engine.user.backpressure import end_last_backpressure
 from sluice.engine.user.broker_propagation_check import explain_late_acls
@@ -180,6 +186,7 @@ async def delete_principal(
 
     if user.spec.authentication is AuthenticationType.EXTERNAL:
         observed = replace(observed, scram={})  # its passwords aren't Sluice's
+    await record_old_certificate(admin, user)
     await remove_access(admin, name, observed)
     if name not in observed.lookalikes:
         await _remove_unseen(admin, user, observed)

@@ -5,15 +5,17 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
+from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
-from sluice.engine.user.acls_and_quotas import wanted_acls
+from sluice.engine.user.acls_and_quotas import find_old_certificate, wanted_acls
 from sluice.engine.user.adoption import record_principal
 from sluice.engine.user.secret import access_of, password_digest, record_applied
 from sluice.engine.user.step_values import CredentialsStrategy
 from sluice.manifests.client_config import ClientAccess
+from sluice.plan.login_classes import check_image, explain_missing_keys
 from sluice.plan.read_only import describe_pending_changes, is_read_only, user_changes
 from sluice.plan.tenant.prefixes import explain_refused_external
+from sluice.plan.times import format_time
 from sluice.plan.user import acl_and_quota_changes, rotation
 from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.adoption import warn_of_unread_passwords
@@ -28,7 +30,7 @@ READ_ONLY_SECONDS: Final = 60.0
 
 
 class FixedCredentials(CredentialsStrategy):
-    """Credentials without rotation: for clusters without ``spec.keys``, and Users with ``authentication: External``."""
+    """Credentials without rotation: for clusters without keys, and Users with ``authentication: External``."""
 
     _times: tuple[datetime, datetime] | None = None
 
@@ -45,6 +47,7 @@ class FixedCredentials(CredentialsStrategy):
         name = user_name(user)
         has_external_credentials = acl_and_quota_changes.has_external_credentials(user.spec)
         self._check_no_login()
+        await self._check_no_old_certificate()
         self.access = ClientAccess(user_name=name, bootstrap_servers="")
         if not has_external_credentials:
             self.access, self._times = await access_of(context, self.cluster, user, secret)
@@ -116,18 +119,30 @@ class FixedCredentials(CredentialsStrategy):
         self.work.check_times.append(renewal)
         self._set_status(certificate_not_after=expiry)
 
+    async def _check_no_old_certificate(self) -> None:
+        """Raise a `UserError` if a new User's ACLs would also serve the certificate of an earlier User of its name."""
+        name = user_name(self.user)
+        is_new = self.cluster.status.logins and not self.work.ours and self.user.status.user_name != name
+        if is_new and (expiry := await find_old_certificate(self.admin, name, self.context.clock())):
+            raise UserError(
+                Reason.CONFLICT,
+                f"a deleted User had a certificate for the name {name}, which would get this User's ACLs until it "
+                f"expires at {format_time(expiry)}. Choose another userName, or let Sluice issue the credentials",
+            )
+
     def _check_no_login(self) -> None:
         """Raise `ClusterNotReadyError` if the Secret has a rotated login, but the cluster's status shows no logins.
 
-        The status may merely be lost, and brokers would refuse credentials for the plain name. A new Kafka with
-        ``spec.keys`` is about to understand the login, so clients can keep it.
+        The status may merely be lost, and brokers would refuse credentials for the plain name. A new Kafka that
+        gets keys is about to understand the login, so clients can keep it.
         """
         cluster = self.cluster
         name = user_name(self.user)
         login = self.secret.origin.user_name
-        stays = self.secret.origin.cluster_id == self.cluster_id or cluster.spec.keys is not None
+        gets_keys = cluster.spec.keys is not None if cluster.spec.external else check_image(cluster) is not False
+        stays = self.secret.origin.cluster_id == self.cluster_id or gets_keys
         if stays and login != name and is_login_of(name, login):
-            why = f"this User uses the login {login}, which works only in a cluster that Sluice runs with spec.keys"
+            why = f"this User uses the login {login}, but {explain_missing_keys(cluster)}"
             if cluster.spec.external is not None:
                 why = (
                     f"this User uses the principal {login} from a rotation, which requires spec.keys. Set keys: "

@@ -18,7 +18,13 @@ from sluice.api.user import AuthenticationType
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
-from sluice.engine.user.acls_and_quotas import allowed_acls, end_logins, record_revocation
+from sluice.engine.user.acls_and_quotas import (
+    allowed_acls,
+    end_logins,
+    find_old_certificate,
+    record_old_certificate,
+    record_revocation,
+)
 from sluice.engine.user.adoption import record_principal
 from sluice.engine.user.login_audit import audit_logins, audit_password
 from sluice.engine.user.secret import (
@@ -147,20 +153,21 @@ class RotatingCredentials(CredentialsStrategy):
         )
         if own_password is None:
             wants_name = replacement.cause is Cause.FIRST and accepts_previous_certificates(user, self.cluster)
-            if wants_name and user_provided_password.may_have_own_name(user, found, self.observed, was_revoked=False):
-                return plain_name
-            return login
+            return plain_name if wants_name and await self._is_name_free(found, was_revoked=False) else login
         if replacement.cause is not Cause.REVOCATION and self.cluster.spec.external is None:
             login = self._find_followed_successor(found) or login  # the name that clients use on the primary
         if replacement.cause is Cause.FIRST:
-            is_free = user_provided_password.may_have_own_name(
-                user, found, self.observed, was_revoked=bool(own_password.revocations)
-            )
-            return plain_name if is_free else login
+            return plain_name if await self._is_name_free(found, was_revoked=bool(own_password.revocations)) else login
         if replacement.cause is Cause.REVOCATION and login not in own_password.revocations:
             await self._begin_login(replacement, login, ())  # so the next reconciliation revokes first
             raise WaitingError(Reason.PROGRESSING, "Sluice is revoking this User's password", retry_after=1.0)
         return login
+
+    async def _is_name_free(self, found: FoundCredentials, *, was_revoked: bool) -> bool:
+        """Whether the plain name can be the first login, without making an earlier User's credentials work again."""
+        if self.cluster.status.logins and await find_old_certificate(self.admin, user_name(self.user), self._now):
+            return False
+        return user_provided_password.may_have_own_name(self.user, found, self.observed, was_revoked=was_revoked)
 
     async def _set_password(self, access: ClientAccess, issued: IssuedLogin) -> None:
         """Set an existing login's password in Kafka. A new one goes to the Secret first, for revocations."""
@@ -179,12 +186,11 @@ class RotatingCredentials(CredentialsStrategy):
             certificate = await certificate_of(self.context, self.cluster, self.secret)
             if flaw := why_renew(certificate, issued.login, (), now):
                 why = f"a new certificate was needed, because {flaw}"
-                is_for_this_login = certificate is not None and certificate.common_name == issued.login
-                if not is_for_this_login:
+                if certificate is None or certificate.common_name != issued.login:
                     return rotation.plan_repair(user, why)
                 keeps_name = issued.login == user_name(user) and accepts_previous_certificates(user, self.cluster)
                 if not keeps_name:  # otherwise `access_of` renews the certificate for the same login
-                    return LoginReplacement(Cause.ROTATION, why)
+                    return LoginReplacement(Cause.ROTATION, why, renews=certificate.not_after)
         elif user.spec.authentication.by_token:
             if self.secret.data.keys() & {"password", "user.crt"}:
                 return rotation.plan_repair(user, "the User now logs in with tokens")
@@ -366,6 +372,7 @@ class UserLogins(RotatingCredentials):
         policy = rotation.key_policy(user, self.cluster)
         reports = await self.work.scan.brokers.read_reports(user_name(user)) if previous else {}
         memory = self.work.scan.unused_periods
+        renewed = self._present.issued.renewed
         verdicts = []
         periods = {}
         for name in previous:
@@ -373,8 +380,10 @@ class UserLogins(RotatingCredentials):
             stored = before.unused if before else None
             if before is not None:
                 before = before.model_copy(update={"unused": memory.recall(user.key, name, stored)})
-            expiry = login_expiry(user, name)
-            verdict = old_login_removal.assess_previous_login(name, before, reports, policy, now, expiry)
+            expiry = renewed.get(name) or login_expiry(user, name)
+            verdict = old_login_removal.assess_previous_login(
+                name, before, reports, policy, now, expiry, is_renewed=name in renewed
+            )
             periods[name] = verdict.login.unused
             login = verdict.login.model_copy(update={"unused": choose_stored_period(stored, periods[name])})
             verdicts.append(replace(verdict, login=login))
@@ -384,6 +393,8 @@ class UserLogins(RotatingCredentials):
     async def _end_previous_logins(self, logins: Sequence[str]) -> None:
         name = user_name(self.user)
         passwords = {**self.observed.logins, name: self.observed.scram}
+        if name in logins:
+            await record_old_certificate(self.admin, self.user)
         await end_logins(self.admin, name, {login: passwords.get(login, {}) for login in logins})
 
     async def _keep_login(self, found: FoundCredentials, issued: IssuedLogin) -> None:

@@ -19,6 +19,7 @@ from sluice.engine.user.login_audit import audit_logins
 from sluice.engine.user.secret import delete_user_secret
 from sluice.engine.user.step_values import CredentialsStrategy
 from sluice.manifests.client_config import ClientAccess
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.text import name_items
 from sluice.plan.user import rotation
 from sluice.plan.user.acl_and_quota_changes import acl_changes, quota_changes, user_name
@@ -83,10 +84,7 @@ class NoCredentials(CredentialsStrategy):
         ]
 
     def _explain_missing_logins(self) -> str:
-        if self.cluster.spec.keys is None:
-            why = "authentication: None requires spec.keys. Add keys: {} to the cluster's spec"
-        else:
-            why = "not all of its nodes have been restarted yet to enable spec.keys"
+        why = explain_missing_keys(self.cluster)
         if self.user.status.secret_name is not None:
             return f"{why}. Until then, this User's previous credentials remain valid"
         return why

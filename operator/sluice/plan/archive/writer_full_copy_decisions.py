@@ -50,7 +50,7 @@ WRITER_NOTICE: Final = timedelta(minutes=10)
 """The time that a writer is given to learn of an erased or replaced key, and to commit what it has encrypted."""
 LONGEST_TRANSACTION_MS: Final = 900_000
 """Kafka's default for ``transaction.max.timeout.ms``."""
-_MARKERS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:")
+_MARKERS: Final = ("Login:", "LastRevocation:", "OldCertificate:", "RevokedPassword:", "Token:", "TokensBefore:")
 """Prefixes of the pseudo-principals of `sluice.plan.user`. Their ACLs grant nothing."""
 _PROTECTING: Final = frozenset({"Alter", "AlterConfigs", "Delete"})
 

@@ -71,7 +71,7 @@ class ClusterSummary(JsonView):
 
 
 def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
-    """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status doesn't list it."""
+    """Summarise a MessagingCluster. ``ca_expires`` counts without ``status.keys``, where the status doesn't list it."""
     status = parse_status(MessagingClusterStatus, body)
     spec = spec_of(body)
     may_be_standby = "restoreFrom" in spec or reports_standby(body)

@@ -39,7 +39,15 @@ from sluice.plan.user.refusal import OWN_PRINCIPALS
 from sluice.plan.user.scram import has_own_mark
 
 _PRINCIPAL: Final = "User:"
-_RECORDS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:", "OpenListener:")
+_RECORDS: Final = (
+    "Login:",
+    "LastRevocation:",
+    "OldCertificate:",
+    "RevokedPassword:",
+    "Token:",
+    "TokensBefore:",
+    "OpenListener:",
+)
 """Types of principals whose ACLs are Sluice's notes, and give nobody a permission."""
 _TRANSIENT: Final = frozenset({"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
 """Set while partitions are moved, and removed afterwards."""

@@ -479,10 +479,6 @@ def _convert_validity(authentication: StrimziFields, draft: _Draft) -> dict[str,
             f" {_LONGEST_LIFETIME_DAYS}d)"
         )
         return {}
-    draft.notes.append(
-        "validityDays and renewalDays were converted to spec.keys, which requires that the MessagingCluster also sets"
-        " spec.keys"
-    )
     return {"keys": {"certificateLifetime": f"{validity - renewal}d", "maxOverlap": f"{renewal}d"}}
 
 

@@ -12,6 +12,7 @@ from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.user.login_names import (
+    OLD_CERTIFICATE,
     LastRevocation,
     last_revocation_acl,
     revocation_acl,
@@ -59,7 +60,8 @@ def choose_revocation_acls(plan: RestorePlan, *, with_logins: bool) -> set[AclBi
         return acls
     for acl in plan.acls:
         owner = acl.principal.partition(":")[2]
-        if acl == revocation_acl(owner) or (owner.isdecimal() and acl == cutoff_acl(acl.name, int(owner))):
+        is_cutoff = owner.isdecimal() and acl == cutoff_acl(acl.name, int(owner))
+        if is_cutoff or acl == revocation_acl(owner) or acl.principal.startswith(OLD_CERTIFICATE):
             acls.add(acl)
     return acls
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sluice.api.objects import Cluster
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restore.revocation_and_hold_acls import find_revocations
 from sluice.plan.text import name_items
@@ -42,9 +43,8 @@ def list_missing_markers(wanted: Iterable[AclBinding], present: Collection[AclBi
 
 def warn_of_unenforced(cluster: Cluster, users: Collection[str]) -> str:
     """The warning for a standby that can't revoke credentials."""
-    remedy = "Wait until all nodes have restarted" if cluster.spec.keys else "Set keys: {} in the MessagingCluster"
     return (
         f"the credentials of {name_items('user', sorted(users))} were revoked on the primary, but this cluster may"
-        f" still accept them, because revocations require spec.keys. {remedy}. If this cluster has already been"
+        f" still accept them: {explain_missing_keys(cluster)}. If this cluster has already been"
         " promoted, then revoke each of these Users again"
     )

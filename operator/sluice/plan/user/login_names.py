@@ -14,6 +14,7 @@ from urllib.parse import quote, unquote
 from sluice.plan.kafka_types import AclBinding
 
 ID_BYTES: Final = 4
+OLD_CERTIFICATE: Final = "OldCertificate:"
 _REVOKED: Final = "~revoked"
 _LONGEST_STEM: Final = 55
 """A certificate's common name has at most 64 characters."""
@@ -118,6 +119,17 @@ def revocations_in_audit(facts: Iterable[Mapping[str, Any]]) -> dict[str, LastRe
         fact["userName"]: LastRevocation(int(datetime.fromisoformat(fact["at"]).timestamp()), fact["login"])
         for fact in facts
     }
+
+
+def old_certificate_principal(user: str) -> str:
+    """Principal of the ACLs that record certificates for a user's own name which must not work again."""
+    return f"{OLD_CERTIFICATE}{user}"
+
+
+def old_certificate_acl(user: str, expiry: datetime) -> AclBinding:
+    """The marker ACL that keeps later Users from logging in with this name until ``expiry``. Brokers don't read it."""
+    name = str(int(expiry.timestamp()))
+    return AclBinding("User", name, "Literal", old_certificate_principal(user), "*", "Describe", "Allow")
 
 
 def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:

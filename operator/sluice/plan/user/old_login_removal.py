@@ -87,10 +87,13 @@ def assess_previous_login(
     policy: UserKeys,
     now: datetime,
     expiry: datetime | None = None,
+    *,
+    is_renewed: bool = False,
 ) -> LoginVerdict:
     """Decide whether a replaced login ends now: it is unused, ``maxOverlap`` is over, or its certificate has expired.
 
-    ``before`` is its record in the status, if it has one yet, and ``expiry`` that of its certificate.
+    ``before`` is its record in the status, if it has one yet, and ``expiry`` that of its certificate. A login that
+    ``is_renewed`` doesn't end for being unused, unless the ``policy`` asks for that: a weekly job may still have it.
     """
     uses = [report[name] for report in reports.values() if name in report]
     silent_brokers = sorted(broker for broker, report in reports.items() if name not in report)
@@ -107,7 +110,8 @@ def assess_previous_login(
         last_possible_use = max(last_possible_use, find_unused_start(login.unused, uses, now))
     unused_at = last_possible_use + unused_for
     end_reason = None
-    if all_reported and now >= unused_at:
+    awaits_expiry = is_renewed and not (policy.certificate_lifetime or policy.unused_for)
+    if all_reported and now >= unused_at and not awaits_expiry:
         end_reason = f"no client has used it for {describe_duration(unused_for)}"
     elif login.ends_at_latest is not None and now >= login.ends_at_latest:
         end_reason = _explain_forced_end(login, policy, users)

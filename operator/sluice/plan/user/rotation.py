@@ -9,13 +9,14 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from pydantic import Field
+from pydantic import AwareDatetime, Field
 
 from sluice.api.base import Model, Timestamp
 from sluice.api.choices import AuthenticationType
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, NextLogin, UserKeys
 from sluice.api.objects import Cluster, User
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.maintenance_windows import maintenance_permission
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, has_no_credentials, user_name
@@ -45,6 +46,7 @@ class IssuedLogin(Model):
         since: when its credentials were created.
         rotate: the value of the User's rotate annotation that these credentials fulfil.
         revoke: the same for the revoke annotation.
+        renewed: the previous logins that only scheduled renewals have replaced, each with its certificate's expiry.
         unaudited: acts that the audit log may not have yet.
     """
 
@@ -52,6 +54,7 @@ class IssuedLogin(Model):
     since: Timestamp
     rotate: str | None = None
     revoke: str | None = None
+    renewed: dict[str, AwareDatetime] = Field(default_factory=dict)
     unaudited: list[RotationAct] = Field(default_factory=list)
 
 
@@ -83,12 +86,14 @@ class LoginReplacement:
     """The decision that a User gets a new login.
 
     ``why`` and ``by`` (the requester) go to the audit log. ``repair``: somebody else has changed the Secret.
+    ``renews``: the expiry of the present certificate, if this is a renewal that nobody has asked for.
     """
 
     cause: Cause
     why: str
     by: str | None = None
     repair: bool = False
+    renews: datetime | None = None
 
     @property
     def ends_others(self) -> bool:
@@ -315,9 +320,11 @@ def build_issued_login(
     """The Secret's record for a new login. It marks all open requests to rotate or revoke as fulfilled."""
     act = RotationAct(cause=replacement.cause, login=login, at=now, why=replacement.why, by=replacement.by)
     earlier = before.unaudited if before else []
+    renewed = {**before.renewed, before.login: replacement.renews} if before and replacement.renews else {}
     return IssuedLogin(
         login=login,
         since=now,
+        renewed={name: expiry for name, expiry in renewed.items() if expiry > now},
         rotate=read_key_request(user, ROTATE_ANNOTATION) or user.status.rotate,
         revoke=read_key_request(user, REVOKE_ANNOTATION) or user.status.revoke,
         unaudited=earlier if replacement.cause is Cause.FIRST else [*earlier, act],
@@ -342,17 +349,7 @@ def explain_unrotatable(user: User, cluster: Cluster, *, revoke: bool = False) -
         if revoke or has_changing_logins(user, cluster):
             return None
         return f"MessagingCluster {cluster.name} has no spec.keys. Add keys: {{}} to its spec"
-    if cluster.status.logins:
-        return None
-    if cluster.spec.keys is None:
-        return (
-            f"MessagingCluster {cluster.name} has no spec.keys. Add keys: {{}} to its spec, which restarts each "
-            "Kafka node twice"
-        )
-    return (
-        f"not all nodes of MessagingCluster {cluster.name} have been restarted yet to enable spec.keys: see the "
-        "cluster's conditions"
-    )
+    return None if cluster.status.logins else explain_missing_keys(cluster)
 
 
 def explain_needless_rotation(user: User) -> str | None:
@@ -447,7 +444,7 @@ def read_key_request(user: User, annotation: str) -> str | None:
 def find_ignored(user: User, cluster: Cluster) -> dict[str, str]:
     """The User's rotate and revoke annotations that Sluice can't carry out, for ``status.ignoredRequests``.
 
-    They stay ignored, since ``spec.keys`` may be set months later. While nodes restart for it, a request only waits.
+    They stay ignored, since keys may come months later. While nodes restart for ``spec.keys``, a request only waits.
     """
     impossible: Collection[str] = ()
     if has_external_credentials(user.spec) or has_no_credentials(user.spec):

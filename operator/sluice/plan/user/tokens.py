@@ -15,6 +15,7 @@ from sluice.api.objects import Cluster, User
 from sluice.api.reasons import Reason
 from sluice.api.tokens import UserTokens
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 from sluice.plan.token_realms import audience_of, realm_of, token_listeners
@@ -123,10 +124,7 @@ def claim_of(cluster: Cluster, user: User, present: str | None, usual: str | Non
         )
         return Problem(Reason.INVALID_SPEC, message, waiting=True)
     if not cluster.status.logins:
-        message = (
-            f"not all nodes of {cluster.key} have been restarted yet to enable spec.keys: see the cluster's conditions"
-        )
-        return Problem(Reason.CLUSTER_NOT_READY, message, waiting=True)
+        return Problem(Reason.CLUSTER_NOT_READY, explain_missing_keys(cluster), waiting=True)
     own = f"system:serviceaccount:{user.namespace}:{spec.service_account_name}"
     return SubjectClaim(listener, own if listener.oidc is None else spec.subject or "")
 

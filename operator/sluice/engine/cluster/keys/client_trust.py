@@ -49,14 +49,12 @@ def published_certificates(objects: ClusterObjects) -> list[str]:
 
 
 async def publish_trust_bundle(objects: ClusterObjects, roots: Mapping[str, TrustedRoot]) -> None:
-    """Write clients' ``ca.crt`` and the ``roots`` to a ConfigMap, unless the cluster never had ``spec.keys``.
+    """Write clients' ``ca.crt`` and the ``roots`` to a ConfigMap.
 
     Raises:
         UserError, WaitingError: the ConfigMap is somebody else's, or an earlier cluster's.
     """
     cluster = objects.cluster
-    if cluster.spec.keys is None and _config_map(objects) is None:
-        return
     record = {pem: {key: time.isoformat() for key, time in vars(root).items() if time} for pem, root in roots.items()}
     meta = metadata(
         names.ca_cert_secret(cluster.name),

@@ -29,6 +29,7 @@ from sluice.plan.cluster.keys.certificates import service_name_forms
 from sluice.plan.cluster.keys.company_pki import CertificateWait, ListenerClients, ListenerHosts, TrustedRoot
 from sluice.plan.cluster.keys.rotations import CertificateLife, KeyPolicy
 from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.login_classes import explain_missing_keys
 from sluice.plan.problem import Problem
 from sluice.plan.times import format_time
 
@@ -65,9 +66,7 @@ def presented_before_reload(cluster: Cluster) -> PresentedCertificates:
     """No company certificates, as brokers can't reload keys yet; with a problem if the spec asks for some."""
     if not company_pki.sources_of(cluster.spec):
         return PresentedCertificates()
-    wait = CertificateDefect(
-        "your certificates will be used as soon as all brokers have restarted to enable spec.keys", transient=True
-    )
+    wait = CertificateDefect(f"your certificates aren't used yet: {explain_missing_keys(cluster)}", transient=True)
     return PresentedCertificates(
         problems=[wait.as_problem("keys", "Until then, brokers present Sluice's own certificates")]
     )

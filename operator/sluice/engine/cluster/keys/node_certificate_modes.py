@@ -1,7 +1,7 @@
 """Chooses how a cluster's nodes get their certificates and private keys. There are three modes.
 
-- Without ``spec.keys``, a node has one certificate for listeners and quorum, and reads it when it starts.
-- The first ``spec.keys`` is an upgrade. Until no broker can be rolled back, that certificate stays, brokers get copies
+- Without the login classes, a node has one certificate for listeners and quorum, and reads it when it starts.
+- Getting keys is an upgrade. Until no broker can be rolled back, that certificate stays, brokers get copies
   to reload, and nodes trust the quorum's CA beforehand.
 - From then on, `ReloadedKeys` has them. It restarts each node once more, with a certificate of the quorum's CA.
 """
@@ -26,6 +26,7 @@ from sluice.manifests.node import Node
 from sluice.manifests.statefulset import has_reloadable_files
 from sluice.plan.cluster.listeners.addresses import Addresses
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.login_classes import wants_keys
 
 
 class KeysAtStart:
@@ -102,13 +103,13 @@ NodeKeys = KeysAtStart | ReloadedKeys
 def node_keys(context: Context, objects: ClusterObjects, known: ClusterIdentity, shake: ShakeHands) -> NodeKeys:
     """Choose whether brokers read their certificates only at start, or reload them while they run.
 
-    ``spec.keys`` enables reloading, which then remains enabled even if the field is removed. Until all brokers' pods
+    Reloading depends on the image at first, and remains enabled once it has begun. Until all brokers' pods
     and templates have reloadable files, the result is `KeysAtStart` with those files in addition.
     """
     cluster = objects.cluster
     record = objects.get("Secret", names.cluster_issuer_secret(cluster.name))
     begun = record is not None and objects.is_ours(record)
-    if cluster.spec.keys is None and not (begun or known.logins or cluster.status.logins):
+    if not (wants_keys(cluster) or begun or known.logins):
         return KeysAtStart(context, objects, None)
     files = ListenerFiles(context, objects, shake)
     nodes = [*objects.all("StatefulSet"), *objects.all("Pod")]

@@ -24,7 +24,7 @@ from sluice.plan.topic.default_retention import DEFAULTS, in_milliseconds
 
 TLS_FOLDER: Final = "/etc/kafka/tls"
 LISTENERS_FOLDER: Final = "/etc/kafka/listeners"
-"""Files that the kubelet updates while a broker runs; only with ``spec.keys``."""
+"""Files that the kubelet updates while a broker runs."""
 DATA_FOLDER: Final = "/var/lib/kafka/data"
 
 COPIES: Final[Mapping[str, str]] = {

@@ -58,7 +58,7 @@ class CaHandover:
 
 
 def recover_signer(wanted: str, brokers: Sequence[BrokerKeys]) -> Signer:
-    """Derive the CA handover's state from brokers' certificates: for a new cluster or ``spec.keys``, or a loss."""
+    """Derive the CA handover's state from brokers' certificates: when a cluster gets keys, or after a loss."""
     others = frozenset(broker.issuer for broker in brokers if broker.issuer is not None) - {wanted}
     return Signer(None if others else wanted, others)
 

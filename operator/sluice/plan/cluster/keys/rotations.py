@@ -26,8 +26,7 @@ _LONGEST_REASON: Final = 1000
 _TOO_EARLY: Final = "it was set before the cluster had status.keys. Give it a new value, or remove it"
 _EXTERNAL: Final = "Sluice doesn't manage the certificates of an external cluster. Remove the annotation"
 _WITHOUT_KEYS: Final = (
-    "rotation requests require spec.keys. Set keys: {}, wait until the cluster has status.keys, and then give the "
-    "annotation a new value"
+    "the brokers can't reload certificates yet. When the cluster has status.keys, give the annotation a new value"
 )
 
 
@@ -53,7 +52,7 @@ class KeyPolicy:
 
     @classmethod
     def of(cls, spec: MessagingClusterSpec) -> KeyPolicy:
-        """The policy of a cluster; the defaults if ``spec.keys`` was removed."""
+        """The policy of a cluster; the defaults without ``spec.keys``."""
         keys = spec.keys or ClusterKeys()
         return cls(keys, spec.maintenance_windows if keys.in_maintenance_windows else ())
 

@@ -36,7 +36,7 @@ def assess_support(loggers: Mapping[str, Collection[str] | None], *, was_support
     unable = sorted(node for node, found in loggers.items() if found is not None and SUPPORT_LOGGER not in found)
     if unable:
         message = (
-            f"Sluice is waiting for {name_items('node', unable)} to restart with spec.keys and a broker image of "
+            f"Sluice is waiting for {name_items('node', unable)} to restart with a broker image of "
             "Sluice 0.5.0 or later, and opens no listener without authentication until then. If you set spec.image, "
             "update or remove it. If no restart is under way, run kubectl sluice upgrade roll"
         )
