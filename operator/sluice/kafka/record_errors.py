@@ -56,6 +56,10 @@ class DoubtError(Exception):
     """
 
 
+class MetadataTooLargeError(DoubtError):
+    """Kafka has rejected the metadata of an offset, because it exceeds ``offset.metadata.max.bytes``."""
+
+
 class CorruptBatchError(ReplayError):
     """The fetched bytes aren't a valid record batch."""
 

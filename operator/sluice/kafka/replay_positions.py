@@ -1,14 +1,15 @@
 """A replay's position in a partition, and the transactions that commit positions with the records."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata
-from sluice.kafka.record_errors import DoubtError, FencedError, PositionLostError
+from sluice.kafka.record_errors import DoubtError, FencedError, MetadataTooLargeError, PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.kafka.wire.transaction import ProducerIdentity, Transactions
+from sluice.plan.replay.position.expression_problems import drop_reasons
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import (
     Counts,
@@ -27,6 +28,8 @@ from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNot
 from sluice.plan.topic_partition import TopicPartition
 
 TRANSACTION_TIMEOUT_MS: Final = 60_000
+_SHORT_PAUSE: Final = 40
+"""Characters that suffice for a pause's reason and its number."""
 
 
 def transactional_id(prefix: str, shard: int) -> str:
@@ -69,6 +72,11 @@ class Position:
         return self.counts.to_offset_metadata(
             self.producers, self.pause, self.event, self.owner, by, self.bookmarks, self.note.to_text(), self.handled
         )
+
+    def shorten(self) -> Position:
+        """The position without the examples and explanations that only the status shows."""
+        counts = replace(self.counts, samples=(), problems=drop_reasons(self.counts.problems))
+        return replace(self, counts=counts, pause=self.pause[:_SHORT_PAUSE])
 
     def require(self, owner: PartitionOwner | None, place: TopicPartition) -> None:
         """Check that the worker ``owner`` may continue to copy the partition ``place`` from this position.
@@ -134,7 +142,19 @@ class ShardTransactions(Transactions):
         return positions
 
     async def commit_positions(self, positions: Mapping[TopicPartition, Position]) -> None:
-        """Make ``positions`` part of the open transaction."""
+        """Make ``positions`` part of the open transaction.
+
+        Kafka's limit on metadata can be lowered at any time, and a worker may not read it. So a rejection tells it.
+
+        Raises:
+            MetadataTooLargeError: even the shortened positions exceed the limit.
+        """
+        try:
+            await self._commit_in_full(positions)
+        except MetadataTooLargeError:
+            await self._commit_in_full({at: position.shorten() for at, position in positions.items()})
+
+    async def _commit_in_full(self, positions: Mapping[TopicPartition, Position]) -> None:
         await self.commit_offsets(
             {
                 at: OffsetAndMetadata(p.offset, p.metadata, p.leader_epoch)

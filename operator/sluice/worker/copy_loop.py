@@ -120,13 +120,16 @@ class Session:
         seen_keys: SeenKeys | None = None,
         pointers: PointerScans | None = None,
         spans: TransactionSpans | None = None,
+        rejections: int = 0,
     ) -> None:
         """The session opens and closes ``source`` and ``sink``. Scans are kept in ``seen_keys`` and ``pointers``.
 
         ``on_progress`` is called when positions advance, at waits that the rate asks for, and while a scan advances.
+        ``rejections`` is the number of earlier sessions whose positions were too large for Kafka.
         """
         self._assignment = assignment
         self._shard = shard
+        self._rejections = rejections
         self._limits = assignment.limits
         self._transaction_seconds = assignment.limits.transaction_ms / 1000
         self._rate = rate
@@ -197,7 +200,7 @@ class Session:
 
     async def _open(self) -> None:
         """Connect to the source and the target, read the committed positions, and prepare each partition's copy."""
-        shard = Shard(self._assignment, self._shard, self._seen_keys, self._rate.grain_ms)
+        shard = Shard(self._assignment, self._shard, self._seen_keys, self._rate.grain_ms, self._rejections)
         await run_concurrently(self._source.connect(), self._sink.connect())
         # Open the source first. If its topic was deleted, Kafka has deleted the positions too, and the error should
         # report the missing topic rather than the missing positions.

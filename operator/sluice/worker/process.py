@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from sluice.kafka.record_errors import DeniedError, DoubtError, ReplayError
+from sluice.kafka.record_errors import DeniedError, DoubtError, MetadataTooLargeError, ReplayError
 from sluice.kafka.records.zero_copy import Pipes
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
@@ -125,6 +125,7 @@ class Worker:
         )
         self._session: Session | None = None
         self._stopping = asyncio.Event()
+        self._rejections = 0
         self._retries = Retries(assignment.limits.stall_seconds)
         self._pipes = None if assignment.source.tls or assignment.target.tls else Pipes()
         self._seen_keys: SeenKeys | None = None
@@ -191,6 +192,8 @@ class Worker:
                 return session.counts
         except (DoubtError, DeniedError) as error:
             self._retries.check(error)
+            if isinstance(error, MetadataTooLargeError):
+                self._rejections += 1
             if isinstance(error, DamagedError) and self._pipes is not None:
                 self._pipes.usable = False  # batches in memory get a CRC check, which locates the damage
             log.warning("continuing from the committed position: %s", error)
@@ -217,6 +220,7 @@ class Worker:
             self._seen_keys,
             self._pointers,
             self._spans,
+            self._rejections,
         )
 
     def _source_settings(self) -> ConnectionSettings:

@@ -32,13 +32,19 @@ class Shard:
     """Makes the partitions that one worker copies."""
 
     def __init__(
-        self, assignment: Assignment, number: int, seen_keys: SeenKeys | None, grain_ms: Callable[[], int | None]
+        self,
+        assignment: Assignment,
+        number: int,
+        seen_keys: SeenKeys | None,
+        grain_ms: Callable[[], int | None],
+        rejections: int = 0,
     ) -> None:
         """``grain_ms``: how far apart the timestamps of records may be that go together; None: as far as they are."""
         self._assignment = assignment
         self._number = number
         self._seen_keys = seen_keys
         self._grain_ms = grain_ms
+        self._rejections = rejections
         self._dead_letters = assignment.rules.values.dead_letters if assignment.rules.values else None
         self._destinations: dict[BatchDestination, BatchDestination] = {}
         """One object for each, since with routing by key every source partition lists every target partition."""
@@ -162,7 +168,7 @@ class Shard:
             note=position.note,
             reported_note=position.note,
             handled=handled,
-            recording=None if handled is None else RecordingLimit(handled, most_ranges),
+            recording=None if handled is None else RecordingLimit(handled, most_ranges, self._rejections),
         )
 
     def _dead_letter_outbox(self, source: TopicPartition) -> DeadLetterOutbox | None:

@@ -203,6 +203,31 @@ def test_a_redrive_that_cant_record_more_stops_and_the_next_ones_continue(simula
     send_the_rest(simulation, team)
 
 
+def test_a_redrive_records_no_more_than_a_lowered_limit_on_metadata_allows(simulation, team):
+    fail(simulation, team, "ab" * 60)
+    simulation.kafka.static_config["offset.metadata.max.bytes"] = "200"
+
+    run_replay(simulation, "part-1", select(team, "a"), ends_as="Failed")
+
+    assert 60 < len(team.list_waiting()) < 120
+    assert read_metric(simulation) == len(team.list_waiting())
+
+    run_replay(simulation, "part-2", select(team, "a"))
+
+    assert len(team.list_waiting()) == 60
+    assert set(team.count_sent().values()) == {1}
+
+
+def test_a_redrive_leaves_out_its_examples_if_a_lowered_limit_on_metadata_has_no_room_for_them(simulation, team):
+    fail(simulation, team, "aaa", origin=team.other_topic)
+    fail(simulation, team, "a")
+    simulation.kafka.static_config["offset.metadata.max.bytes"] = "100"
+
+    run_replay(simulation, "first", select(team, "a", onUnroutable="Skip"))
+
+    assert len(team.list_waiting()) == 3
+
+
 def test_the_count_stays_right_if_the_status_has_no_room_for_the_ranges(simulation, team, monkeypatch):
     fail(simulation, team, "cacbc")
     monkeypatch.setattr(offset_ranges, "MOST_RANGES", 1)

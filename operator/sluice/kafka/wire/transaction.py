@@ -23,13 +23,14 @@ from kafka.protocol.producer import (
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, split_offsets
 from sluice.kafka.errors import code_name
-from sluice.kafka.record_errors import FencedError
+from sluice.kafka.record_errors import FencedError, MetadataTooLargeError
 from sluice.kafka.wire.brokers import GROUP, TRANSACTION, BrokerConnections, Response, raise_session_error
 from sluice.plan.topic_partition import TopicPartition, partitions_by_topic
 
 CONCURRENT_TRANSACTIONS: Final = 51
 INVALID_PRODUCER_EPOCH: Final = 47
 PRODUCER_FENCED: Final = 90
+_OFFSET_METADATA_TOO_LARGE: Final = 12
 _INVALID_TXN_STATE: Final = 48
 _INVALID_PRODUCER_ID_MAPPING: Final = 49
 _NOTHING_OPEN: Final = frozenset({_INVALID_TXN_STATE, _INVALID_PRODUCER_ID_MAPPING})
@@ -293,6 +294,10 @@ class Transactions:
             if code == PRODUCER_FENCED or (code == INVALID_PRODUCER_EPOCH and message.name.startswith("InitProducer")):
                 raise FencedError(
                     f"another worker took over {self.transactional_id}, or a transaction timed out ({code_name(code)})"
+                )
+            if code == _OFFSET_METADATA_TOO_LARGE:
+                raise MetadataTooLargeError(
+                    f"{what}: Kafka returned {code_name(code)}. Raise the brokers' setting offset.metadata.max.bytes"
                 )
             if fatal or time.monotonic() > deadline:
                 raise_session_error(code, what)

@@ -16,6 +16,7 @@ class RecordingLimit:
 
     selected: HandledOffsets
     most_ranges: int
+    rejections: int = 0
     is_reached: bool = False
 
     def select(
@@ -28,7 +29,7 @@ class RecordingLimit:
             if not batch.ends:
                 continue
             selected = self.selected.advance(batch.next_offset, batch.passed_over)
-            if not selected.fits(self.most_ranges):
+            if not selected.fits(self.most_ranges, self.rejections):
                 # Routed batches can only be committed together, so the part that fits is selected again.
                 if (end := self._find_end(position, batch)) > position:
                     yield from replace(selection, end=end).output_batches(data, position, aborted)
@@ -42,5 +43,7 @@ class RecordingLimit:
         """The last position on the way to the end of ``batch`` at which the handled offsets fit."""
         ends = range(position + 1, batch.next_offset)
         return position + bisect_left(
-            ends, True, key=lambda end: not self.selected.advance(end, batch.passed_over).fits(self.most_ranges)
+            ends,
+            True,
+            key=lambda end: not self.selected.advance(end, batch.passed_over).fits(self.most_ranges, self.rejections),
         )

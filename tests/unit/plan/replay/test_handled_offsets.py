@@ -69,6 +69,30 @@ def test_the_metadata_stays_within_kafkas_limit_and_never_loses_the_ranges():
     assert [problem.records for problem in reread(position).counts.problems] == [10**12] * len(problems)
 
 
+def test_the_ranges_make_room_for_a_long_list_of_producers_after_kafka_has_rejected_a_position():
+    producers = frozenset(range(10**6, 10**6 + 300))
+    most = max(count for count in range(1, 500) if HandledOffsets(999, scatter(count)).fits(MOST_RANGES, rejections=1))
+    position = Position(offset=999, counts=SENT, producers=producers, handled=HandledOffsets(999, scatter(499)))
+    assert len(position.shorten().metadata) > 4096
+
+    with_fewer = replace(position, handled=HandledOffsets(999, scatter(most))).shorten()
+
+    assert len(with_fewer.metadata) <= 4096
+    assert reread(with_fewer).producers == producers
+
+
+def test_a_shortened_position_keeps_its_numbers():
+    problem = ProblemCount(ExpressionProblem.OTHER, 2, 3, "x" * 200)
+    counts = replace(SENT, samples=(invalid_sample(1, "x" * 200),), problems=(problem,))
+
+    short = reread(Position(offset=14, counts=counts, handled=SOME, pause="unread:" + "x" * 300).shorten())
+
+    assert len(short.metadata) < 200
+    assert short.counts == replace(SENT, problems=(problem._replace(reason="…"),))
+    assert short.handled == SOME
+    assert short.pause.startswith("unread:")
+
+
 @given(st.sets(st.integers(0, 2**62), max_size=5))
 def test_ranges_that_are_too_long_as_plain_numbers_are_compressed(some):
     handled = HandledOffsets(2**62 + 1, scatter(5000) | OffsetRanges.of((offset, offset + 1) for offset in some))

@@ -52,6 +52,11 @@ def sum_problems(counts: Iterable[ProblemCount]) -> tuple[ProblemCount, ...]:
     return tuple(first._replace(records=totals[cause]) for cause, first in firsts.items())
 
 
+def drop_reasons(counts: Iterable[ProblemCount]) -> tuple[ProblemCount, ...]:
+    """The counts without their reasons, for offset metadata that has no room for those."""
+    return tuple(count._replace(reason="…") for count in counts)
+
+
 def count_unevaluated(counts: Iterable[CountedCause]) -> int:
     """The number of records for which the expression has no result."""
     return sum(count.records for count in counts if count.cause in _PHRASES)

@@ -36,10 +36,14 @@ class HandledOffsets:
         """The handled offsets at the position ``until``, if all on the way are handled except those ``passed_over``."""
         return HandledOffsets(until, self.offsets | (OffsetRanges.between(self.until, until) - passed_over))
 
-    def fits(self, most_ranges: int) -> bool:
-        """Whether offset metadata has room for the ranges, and the ledger, which takes at most ``most_ranges``."""
+    def fits(self, most_ranges: int, rejections: int = 0) -> bool:
+        """Whether offset metadata has room for the ranges, and the ledger, which takes at most ``most_ranges``.
+
+        The room is halved for each of Kafka's ``rejections`` of metadata. Its limit may be lower than the default, and
+        the ids of a long replay's producers take room too.
+        """
         count = len(self.offsets.ranges)
-        return count <= 1 or (count <= most_ranges and len(self.to_text()) <= MOST_BYTES)
+        return count <= 1 or (count <= most_ranges and len(self.to_text()) <= MOST_BYTES >> rejections)
 
     def to_text(self) -> str:
         """Serialize the bounds of all ranges and the position, each as its distance from the previous number.

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from sluice.plan.replay.position.expression_problems import (
     ProblemCount,
+    drop_reasons,
     parse_problems,
     serialize_problems,
     sum_problems,
@@ -49,7 +50,7 @@ _PROBLEMS: Final = "problems,"
 _HANDLED: Final = "handled,"
 """Begins the offsets that a Redrive has handled. They follow the problems, and also end with a ``|``."""
 _MOST_BYTES: Final = 4096
-"""Kafka's limit on an offset's metadata (offset.metadata.max.bytes)."""
+"""Kafka's default limit on an offset's metadata (offset.metadata.max.bytes)."""
 MOST_SAMPLES: Final = 10
 _SAMPLES_BYTES: Final = 3072
 """Limit on all samples of a partition, which leaves room for the rest of the metadata."""
@@ -199,7 +200,7 @@ class Counts:
         ranges = "" if handled is None else f"{_HANDLED}{handled.to_text()}|"
         clock = "" if event is None else f";t={event}"
         if problems and len(f"{text};h={problems}{ranges}{pause}{clock}".encode()) > _MOST_BYTES:
-            problems = f"{_PROBLEMS}{serialize_problems(one._replace(reason='…') for one in self.problems)}|"
+            problems = f"{_PROBLEMS}{serialize_problems(drop_reasons(self.problems))}|"
         pause = problems + ranges + pause
         if note or pause:
             text += f";h={_NOTE + note if note else pause}"
