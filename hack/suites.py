@@ -80,6 +80,7 @@ CORE: Final = Suite(
             "test_admission.py",
             "test_incident.py",
             "test_passwords.py",
+            "test_placement.py::test_a_broker_takes_its_rack_from_the_zone_of_its_machine",
             "test_quickstart.py",
             "test_replay.py::test_a_replay_copies_exactly_once_although_worker_and_operator_are_killed",
             "test_retention.py",
@@ -144,7 +145,7 @@ SUITES: Final = (
                 "test_rolling.py",
                 "test_runbooks.py",
             ),
-            "nodes": _scenarios("test_controllers.py", "test_nodes.py", "test_zones.py"),
+            "nodes": _scenarios("test_controllers.py", "test_nodes.py", "test_placement.py", "test_zones.py"),
         },
     ),
     _in_parts(
@@ -257,6 +258,9 @@ SKIPS: Final = {
         "support/test_supervisor_strays.py::"
         "test_a_container_that_waits_for_disk_space_lets_the_operator_delete_stray_folders",
         "worker/test_faults.py::test_a_replay_survives_a_disk_that_is_temporarily_full",
+    ),
+    "before Kubernetes 1.35": _scenarios(
+        "test_placement.py::test_a_broker_takes_its_rack_from_the_zone_of_its_machine"
     ),
     "in a shallow clone": (
         "tests/unit/bench/test_earlier_release.py",

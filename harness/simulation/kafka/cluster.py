@@ -287,6 +287,9 @@ class Kafka(
             config.clear()
             config.update(after)
             self._config_changes.append((self.now(), node, after))
+            if node is None and "min.insync.replicas" in changes:
+                for partition in self.list_partitions():
+                    partition.eligible.clear()
             for one, in_effect in used.items():
                 self._apply_stored_settings(self.brokers[one], in_effect)
             self.note("broker config", node, before, after)

@@ -135,6 +135,9 @@ class TopicActs:
         before, after = topic.config, self._validate_config(change_config(topic.config, changes))
         if after != before and not validate_only:
             topic.config = after
+            if "min.insync.replicas" in changes:
+                for partition in topic.partitions:
+                    partition.eligible.clear()
             self.note("topic config", name, before, after)
 
     def produce(self, topic, partition, *records, transaction=None, compression="none"):

@@ -91,19 +91,7 @@ class Failover(Model):
         "keeps it stopped if it relapses within an hour. Records that only this broker has acknowledged (`acks=1`) "
         "are lost.",
     )
-    allow_min_in_sync_replicas: dict[
-        str,
-        Annotated[
-            str,
-            Field(
-                pattern=r"^([1-9][0-9]{0,4}|default)$",
-                max_length=7,
-                json_schema_extra=pattern_message(
-                    "a value of allowMinInSyncReplicas must be a whole number in quotes, or default"
-                ),
-            ),
-        ],
-    ] = Field(
+    allow_min_in_sync_replicas: dict[str, Annotated[str, Field(max_length=10)]] = Field(
         default_factory=dict,
         max_length=1000,
         description="Confirms changes of `min.insync.replicas` while a leader is sick. Such a change clears the eligible "

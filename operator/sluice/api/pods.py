@@ -40,13 +40,13 @@ class CommonPodTemplate(Model):
     tolerations: list[Toleration] = Field(default_factory=list, description="Tolerations.")
     affinity: FreeForm | None = Field(
         default=None,
-        description="Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a different "
-        "Kubernetes node.",
+        description="Affinity. For Kafka nodes, it replaces Sluice's default, which runs the pods on different "
+        "Kubernetes nodes.",
     )
     topology_spread_constraints: list[TopologySpreadConstraint] = Field(
         default_factory=list,
-        description="Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to spread "
-        "the pods over zones.",
+        description="Topology spread constraints. For Kafka nodes they replace Sluice's default, which spreads "
+        "the pods over zones and Kubernetes nodes.",
     )
     image_pull_secrets: list[str] = Field(default_factory=list, description="Names of Secrets for pulling the image.")
     priority_class_name: str | None = Field(default=None, description="Priority class.")

@@ -5,7 +5,6 @@ machine from starting again as soon as there is an emptier one. The constraint i
 revision, and leaves the StatefulSet without a restart.
 """
 
-from collections.abc import Mapping
 from typing import Final
 
 from sluice.api.body import Body, MutableBody, annotations_of
@@ -13,17 +12,6 @@ from sluice.manifests import labels
 
 HOST_LABEL: Final = "kubernetes.io/hostname"
 _CONSTRAINTS: Final = "topologySpreadConstraints"
-
-
-def build_machine_spread(peers: Mapping[str, str]) -> MutableBody:
-    """A requirement to use a machine with the fewest ``peers``, among those whose taints and labels fit the pod."""
-    return {
-        "maxSkew": 1,
-        "topologyKey": HOST_LABEL,
-        "whenUnsatisfiable": "DoNotSchedule",
-        "nodeTaintsPolicy": "Honor",
-        "labelSelector": {"matchLabels": dict(peers)},
-    }
 
 
 def find_machine_spread(pod: Body) -> MutableBody | None:

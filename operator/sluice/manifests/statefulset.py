@@ -10,7 +10,7 @@ from sluice.api.containers import OWN_CONTAINER, OWN_PREFIX, OWN_VOLUMES
 from sluice.api.node_pool import HEAP_UNITS
 from sluice.api.pods import PodTemplate
 from sluice.manifests import labels, names
-from sluice.manifests.first_start import HOST_LABEL, build_machine_spread, set_machine_spread
+from sluice.manifests.first_start import HOST_LABEL, set_machine_spread
 from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 from sluice.manifests.pods import (
@@ -78,7 +78,8 @@ def node_stateful_set(
     revision, design = names.content_hash(pod), _design(pod)
     pod["metadata"]["annotations"][labels.REVISION_ANNOTATION] = revision
     if node.awaits_volume and template.affinity is None and not template.topology_spread_constraints:
-        set_machine_spread(pod, build_machine_spread(_select_peers(node)))
+        # Machines with taints that the pod doesn't tolerate mustn't count as empty ones.
+        set_machine_spread(pod, _spread(node, HOST_LABEL, "DoNotSchedule") | {"nodeTaintsPolicy": "Honor"})
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -187,7 +188,8 @@ def _pod(
             {"name": _LISTENERS_VOLUME, "mountPath": "/etc/kafka/listeners", "readOnly": True}
         )
     if node.spreads and node.rack is None:
-        spec["topologySpreadConstraints"] = [_zone_spread(node)]  # constraints in the user's template replace it
+        # A requirement would leave the pod pending on machines without the label, or while one zone has no room.
+        spec["topologySpreadConstraints"] = [_spread(node, node.pool.rack_topology_key, "ScheduleAnyway")]
     spec |= pod_template_fields(template)
     apply_security_contexts(spec, container, template)
     extend_pod(spec, container, template)
@@ -270,22 +272,17 @@ def _resources(node: Node, heap: str) -> MutableBody:
     return {**resources, "requests": {**requests, "memory": f"{memory // 2**20}Mi"}}
 
 
-def _select_peers(node: Node) -> dict[str, str]:
-    """Labels of the pods that must not fail together with a node: the controllers, or else the brokers."""
-    return labels.controllers_selector(node.cluster) if node.is_controller else labels.brokers_selector(node.cluster)
+def _spread(node: Node, topology_key: str, when_unsatisfiable: str) -> MutableBody:
+    """A constraint for the zone or machine with the fewest controllers, or brokers.
 
-
-def _zone_spread(node: Node) -> MutableBody:
-    """A preference for the zone with the fewest controllers, or brokers.
-
-    Kubernetes' own default counts only the pods of one StatefulSet, and each node has its own. A requirement would
-    leave the pod pending on machines without the label, or while one zone has no room.
+    Kubernetes' own default counts only the pods of one StatefulSet, and each node has its own.
     """
+    peers = labels.controllers_selector if node.is_controller else labels.brokers_selector
     return {
         "maxSkew": 1,
-        "topologyKey": node.pool.rack_topology_key,
-        "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": {"matchLabels": _select_peers(node)},
+        "topologyKey": topology_key,
+        "whenUnsatisfiable": when_unsatisfiable,
+        "labelSelector": {"matchLabels": peers(node.cluster)},
     }
 
 

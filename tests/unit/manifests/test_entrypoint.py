@@ -11,12 +11,18 @@ ENTRYPOINT = ROOT / "broker_image" / "entrypoint.sh"
 
 
 def started(
-    folder: Path, options: str = "", *, formatted: bool = True, java: str = "printf '%s\\n' \"$@\""
+    folder: Path,
+    options: str = "",
+    *,
+    formatted: bool = True,
+    java: str = "printf '%s\\n' \"$@\"",
+    zone: str = "",
+    settings: str = "",
 ) -> subprocess.CompletedProcess[str]:
     """A run of the broker's entrypoint. Scripts stand in for the supervisor and for Java, which prints its options."""
     data = folder / "data"
     files = {
-        "server.properties": f"log.dirs={data}\nnode.id=7\n",
+        "server.properties": f"log.dirs={data}\nnode.id=7\n{settings}",
         "identity/cluster-id": "abc",
         "bin/java": f"#!/bin/sh\n{java}\n",
         # Its two uses: to wait for the disk, and to run Kafka.
@@ -36,6 +42,7 @@ def started(
         "PROCESS_ROLES": "broker",
         "KAFKA_HEAP_OPTS": "-Xms1g -Xmx1g",
         "KAFKA_JVM_OPTS": options,
+        "SLUICE_RACK": zone,
         "KAFKA_HOME": str(folder),
         "KAFKA_PROPERTIES": str(folder / "server.properties"),
         "KAFKA_IDENTITY": str(folder / "identity"),
@@ -51,6 +58,16 @@ def test_options_of_java_are_passed_on_as_they_are_even_where_they_look_like_fil
     assert "-Dagent=*" in arguments
     assert "-Dpath=/etc/*" in arguments
     assert arguments[-2:] == ["kafka.Kafka", str(tmp_path / "server.properties")]
+
+
+def test_the_zone_of_the_machine_becomes_the_rack(tmp_path: Path) -> None:
+    done = started(tmp_path, zone="zone-a")
+    assert done.stdout.splitlines()[-2:] == ["--override", "broker.rack=zone-a"]
+
+
+def test_a_configured_rack_is_not_replaced_by_the_zone_of_the_machine(tmp_path: Path) -> None:
+    done = started(tmp_path, zone="zone-a", settings="broker.rack=own\n")
+    assert done.stdout.splitlines()[-1] == str(tmp_path / "server.properties")
 
 
 def test_a_node_that_is_told_to_stop_while_it_formats_ends_after_the_format(tmp_path: Path) -> None:

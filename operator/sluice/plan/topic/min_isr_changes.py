@@ -13,27 +13,21 @@ from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import LeaderCandidates, TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
-from sluice.plan.topic.config_changes import is_same_value
 
 MIN_ISR: Final = "min.insync.replicas"
 ALL_TOPICS: Final = "*"
 """In place of a topic's name: the cluster's default."""
 
 
-def select_unconfirmed(cluster: Cluster, changes: Mapping[str, str | None]) -> dict[str, str]:
-    """The new values that the cluster's spec doesn't confirm, by topic. None in ``changes`` removes the setting."""
-    confirmed = (cluster.spec.failover or Failover()).allow_min_in_sync_replicas
-    values = {name: value or "default" for name, value in changes.items()}
-    return {name: value for name, value in values.items() if not is_same_value(confirmed.get(name, ""), value)}
-
-
 def refuse_changes(
     cluster: Cluster,
-    values: Mapping[str, str],
+    changes: Mapping[str, str | None],
     partitions: Mapping[TopicPartition, LeaderCandidates],
     serving: Collection[int],
 ) -> dict[str, Problem]:
     """The problems of the changes that have to wait, by topic. ``serving`` are the brokers that aren't fenced."""
+    confirmed = (cluster.spec.failover or Failover()).allow_min_in_sync_replicas
+    values = {name: value or "default" for name, value in changes.items()}
     leaders: dict[str, set[int]] = {}
     sick = {entry.broker for entry in cluster.status.sick_leaders}
     for place, found in partitions.items():
@@ -42,7 +36,8 @@ def refuse_changes(
         if found.leader is not None and (may_be_sick or found.leader in sick):
             for name in (place.topic, ALL_TOPICS):
                 leaders.setdefault(name, set()).add(found.leader)
-    return {name: _refuse(cluster, name, value, leaders[name]) for name, value in values.items() if name in leaders}
+    unconfirmed = [name for name in values.keys() & leaders if confirmed.get(name) != values[name]]
+    return {name: _refuse(cluster, name, values[name], leaders[name]) for name in unconfirmed}
 
 
 def _refuse(cluster: Cluster, name: str, value: str, leaders: Iterable[int]) -> Problem:

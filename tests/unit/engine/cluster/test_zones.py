@@ -184,8 +184,11 @@ async def test_a_node_with_a_regional_volume_waits_for_its_zone(world):
     assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "a"
 
 
-async def test_new_nodes_prefer_other_zones_and_machines_but_require_none(world):
-    observed = await apply_pools(world, make_pool(3, name="c", roles=["controller"]), brokers(1))
+async def test_nodes_with_volumes_prefer_other_zones_and_machines_but_require_none(world):
+    pools = make_pool(3, name="c", roles=["controller"]), brokers(1)
+    for node in (await apply_pools(world, *pools)).desired.nodes:
+        bind_volume(world, node)
+    observed = await apply_pools(world, *pools)
     controller, broker = (observed.desired.stateful_sets[id_]["spec"]["template"]["spec"] for id_ in (0, 100))
     for pod, peers in ((controller, labels.controllers_selector("demo")), (broker, labels.brokers_selector("demo"))):
         spread = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "ScheduleAnyway"}

@@ -44,32 +44,19 @@ def _describe_outage(old: Listener, listeners: Sequence[Listener], status: Body)
     """The effect on the clients of the listener ``old``, if there is one. ``listeners`` are those of the new spec."""
     new = next((listener for listener in listeners if listener.name == old.name), None)
     if new is None:
-        return _describe_removal(old, listeners)
+        return _describe_removal(old)
     if fields := [*_list_protection_changes(old, new), *_list_address_changes(old, new, status)]:
         return f"changing {' and '.join(fields)} of listener {old.name} cuts off its present clients. {_SAFE_WAY}"
     return None
 
 
-def _describe_removal(old: Listener, listeners: Sequence[Listener]) -> str:
-    for new in listeners:
-        if new.port != old.port and _shares_address(old, new):
-            return (
-                f"listener {new.name} takes over addresses of listener {old.name} but uses another port, so clients "
-                "can't reach a broker until that broker has restarted, and a rollback doesn't restore the addresses. "
-                f"Set its port to {old.port}, or give it its own addresses"
-            )
+def _describe_removal(old: Listener) -> str:
     removal = f"listener {old.name} is no longer in the spec, which cuts off its remaining clients"
     if [old] == MessagingClusterSpec.model_fields["listeners"].default:
         return f"{removal}. To keep this default listener, add {{name: {old.name}, port: {old.port}}} to spec.listeners"
+    if old.node_ports or old.tls_route:
+        return f"{removal}. A listener that takes over its addresses must keep port {old.port} to avoid an outage"
     return f"{removal}. Move them to another listener first"
-
-
-def _shares_address(old: Listener, new: Listener) -> bool:
-    if old.tls_route is not None and new.tls_route is not None:
-        old_hosts = {old.tls_route.bootstrap_host, old.tls_route.broker_host}
-        new_hosts = {new.tls_route.bootstrap_host, new.tls_route.broker_host}
-        return old.tls_route.port == new.tls_route.port and bool(old_hosts & new_hosts)
-    return bool(set(old.node_ports.values()) & set(new.node_ports.values()))
 
 
 def _list_protection_changes(old: Listener, new: Listener) -> Iterator[str]:
@@ -89,7 +76,7 @@ def _list_address_changes(old: Listener, new: Listener, status: Body) -> Iterato
         if old.type is not ListenerType.CLUSTER_IP:
             yield "type"
         return
-    yield from _list_changed(old, new, "", "advertisedHost", "loadBalancerClass")
+    yield from _list_changed(old, new, "", "advertisedHost")
     if any(new.node_ports.get(key, port) != port for key, port in _find_node_ports(old, status).items()):
         yield "nodePorts"
     if old.tls_route is not None and new.tls_route is not None:
