@@ -2,8 +2,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    sluice.dev/design: 43655d6124
-    sluice.dev/revision: 4b69cb6fc4
+    sluice.dev/design: 9e17bd3cf6
+    sluice.dev/revision: b06fec8c28
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: sluice
@@ -31,7 +31,7 @@ spec:
   template:
     metadata:
       annotations:
-        sluice.dev/revision: 4b69cb6fc4
+        sluice.dev/revision: b06fec8c28
       labels:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/managed-by: sluice
@@ -88,6 +88,9 @@ spec:
             tcpSocket:
               port: controller
             timeoutSeconds: 3
+          resources:
+            requests:
+              memory: 912Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
