@@ -201,6 +201,8 @@ def cluster_config(workers: int, ports: range) -> dict[str, object]:
     """kind's configuration of a cluster whose node ports are ``ports``, all published by its first node."""
     published = [{"containerPort": port, "hostPort": port, "listenAddress": LOOPBACK} for port in ports]
     nodes: list[dict[str, object]] = [{"role": "control-plane", "extraPortMappings": published}]
+    if not workers:
+        nodes[0]["labels"] = {"topology.kubernetes.io/zone": "zone-a"}
     nodes += [{"role": "worker", "labels": {"topology.kubernetes.io/zone": f"zone-{zone}"}} for zone in "abc"[:workers]]
     arguments = {"service-node-port-range": f"{ports[0]}-{ports[-1]}"}
     patches = [

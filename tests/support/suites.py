@@ -12,10 +12,13 @@ import pytest
 from hack.phases import FAILING
 from hack.suites import BY_NAME, SKIPS, names_test
 from harness.builds.cache import ROOT
+from harness.local_kubernetes.embedded.binaries import kubernetes_minor
 from harness.local_kubernetes.provider import choose
 
 _HOLDS_HERE = {
     "without root": lambda: os.geteuid() != 0,
+    # kind runs a newer version than that.
+    "before Kubernetes 1.35": lambda: choose().name == "embedded" and kubernetes_minor() < 35,
     "in a shallow clone": lambda: (ROOT / ".git" / "shallow").exists(),
     "on another Kubernetes than the embedded one": lambda: choose().name != "embedded",
 }

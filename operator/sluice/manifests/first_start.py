@@ -10,7 +10,6 @@ from typing import Final
 from sluice.api.body import Body, MutableBody, annotations_of
 from sluice.manifests import labels
 
-HOST_LABEL: Final = "kubernetes.io/hostname"
 _CONSTRAINTS: Final = "topologySpreadConstraints"
 
 
@@ -18,7 +17,7 @@ def find_machine_spread(pod: Body) -> MutableBody | None:
     """The constraint of a pod or a pod template, if it has Sluice's."""
     if labels.FIRST_START_ANNOTATION not in annotations_of(pod):
         return None
-    return next((one for one in pod["spec"].get(_CONSTRAINTS) or () if one["topologyKey"] == HOST_LABEL), None)
+    return next((one for one in pod["spec"].get(_CONSTRAINTS, ()) if one["whenUnsatisfiable"] == "DoNotSchedule"), None)
 
 
 def set_machine_spread(template: MutableBody, spread: MutableBody | None) -> None:

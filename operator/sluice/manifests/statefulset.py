@@ -10,7 +10,7 @@ from sluice.api.containers import OWN_CONTAINER, OWN_PREFIX, OWN_VOLUMES
 from sluice.api.node_pool import HEAP_UNITS
 from sluice.api.pods import PodTemplate
 from sluice.manifests import labels, names
-from sluice.manifests.first_start import HOST_LABEL, set_machine_spread
+from sluice.manifests.first_start import set_machine_spread
 from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 from sluice.manifests.pods import (
@@ -42,6 +42,7 @@ STARTUP_SECONDS: Final = 7200
 """After a crash a broker reads its logs again before it opens its listeners; large disks take long."""
 PROBE_SECONDS: Final = 2
 _LISTENERS_VOLUME: Final = f"{OWN_PREFIX}listeners"
+_HOST: Final = "kubernetes.io/hostname"
 _DEFAULT_HEAP: Final = 512 * 2**20
 _LARGEST_HEAP: Final = 6 * 2**30
 _REQUESTED_BESIDE_HEAP: Final = 512 * 2**20
@@ -79,7 +80,7 @@ def node_stateful_set(
     pod["metadata"]["annotations"][labels.REVISION_ANNOTATION] = revision
     if node.awaits_volume and template.affinity is None and not template.topology_spread_constraints:
         # Machines with taints that the pod doesn't tolerate mustn't count as empty ones.
-        set_machine_spread(pod, _spread(node, HOST_LABEL, "DoNotSchedule") | {"nodeTaintsPolicy": "Honor"})
+        set_machine_spread(pod, _spread(node, _HOST, "DoNotSchedule") | {"nodeTaintsPolicy": "Honor"})
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -295,11 +296,11 @@ def _affinity(node: Node, template: PodTemplate) -> MutableBody:
         affinity: MutableBody = copy.deepcopy(dict(template.affinity))
     else:
         # Pairs of a topology key and the labels of the pods to keep away from.
-        avoided = [(HOST_LABEL, labels.nodes_selector(node.cluster))]
+        avoided = [(_HOST, labels.nodes_selector(node.cluster))]
         if node.spreads and node.is_controller:
             # Otherwise a machine with a controller would be as good as a machine with a broker.
             controllers = labels.controllers_selector(node.cluster)
-            avoided += [(key, controllers) for key in dict.fromkeys((HOST_LABEL, node.pool.rack_topology_key))]
+            avoided += [(key, controllers) for key in dict.fromkeys((_HOST, node.pool.rack_topology_key))]
         preferred = [
             {"weight": 100, "podAffinityTerm": {"topologyKey": key, "labelSelector": {"matchLabels": selector}}}
             for key, selector in avoided

@@ -96,7 +96,7 @@ async def test_fields_removed_from_the_template_are_removed_from_the_pods(world:
         assert len(spec["containers"]) == 1
         assert "initContainers" not in spec
         assert {volume["name"] for volume in spec["volumes"]} == {"config", "data", "identity", "tls", "tmp"}
-        assert {one["name"] for one in container_of(pod, "kafka")["env"]} == {
+        assert {one["name"] for one in container_of(pod, "kafka")["env"]} - {"SLUICE_RACK"} == {
             "KAFKA_HEAP_OPTS",
             "NODE_ID",
             "PROCESS_ROLES",

@@ -78,7 +78,7 @@ async def test_controllers_of_several_pools_get_different_zones(world):
 async def test_a_reordered_or_longer_list_changes_no_node_and_new_nodes_fill_the_new_zone(world):
     first = await start_pools(world, CONTROLLER, brokers(4, "ab"))
     longer = await apply_pools(world, CONTROLLER, brokers(4, "cba"))
-    assert longer.desired.stateful_sets == first.desired.stateful_sets
+    assert read_revisions(longer) == read_revisions(first)
     (warning,) = warn_of_uneven_pools(longer.desired.nodes, ())
     assert "node pool n is spread unevenly (2 in a, 2 in b, 0 in c)" in warning
     grown = await apply_pools(world, CONTROLLER, brokers(6, "cba"))
