@@ -19,7 +19,7 @@ def test_a_recreated_cluster_keeps_its_id_and_credentials_and_can_then_change_it
     environment: Environment, space: Kubectl
 ) -> None:
     manifests = [
-        objects.cluster("ledger", host=environment.node_address),
+        objects.cluster("ledger", host=environment.node_address, keys={"caOverlap": "10s"}),
         objects.topic("entries", {"name": "ledger"}, partitions=2),
         objects.user("clerk", {"name": "ledger"}),
         objects.user("teller", {"name": "ledger"}, authentication="SCRAM-SHA-512"),
@@ -78,7 +78,7 @@ def _replace_authorities(cluster: KafkaCluster) -> None:
         return only_the_new_one(secret) and facts is not None and facts.trusted
 
     cluster.space.wait("secret", f"{cluster.name}-ca-cert", only_the_new_one)
-    assert cluster.pod_uids() != before
+    assert cluster.pod_uids() == before
     cluster.wait_ready()
     cluster.space.wait("secret", f"{cluster.user}-kafka", renewed)
 

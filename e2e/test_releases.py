@@ -25,10 +25,11 @@ from harness.replay_checks.checker import by_partition, check
 from harness.scenarios import archives, kafka, objects
 from harness.scenarios.cluster import KafkaCluster, numbered
 from harness.scenarios.environment import SYSTEM_NAMESPACE, Environment
-from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.kubectl import Body, Kubectl, condition, is_ready
 from harness.scenarios.object_store import DeployedS3
 from harness.scenarios.releases import PREVIOUS, Release, load_release
 from harness.scenarios.replays import completed, copied, workers
+from harness.scenarios.traffic import Traffic, lost_or_disordered
 from harness.waiting import PATIENCE, wait_until
 from sluice import __version__
 from sluice.journal.group_snapshots import TOPIC as SNAPSHOTS
@@ -301,6 +302,34 @@ def identify_standby(spare: KafkaCluster) -> dict[str, str]:
     return found
 
 
+def has_keys(cluster: Body | None) -> bool:
+    """Whether both rounds of restarts are over."""
+    keys = (cluster or {})["status"].get("keys")
+    return bool(keys) and not any("underWay" in one for one in keys.values()) and is_ready(cluster)
+
+
+def change_over_and_revoke(cluster: KafkaCluster) -> None:
+    """A cluster from the previous release gets keys under a running client, whose certificate is then revoked."""
+    space, from_before = cluster.space, cluster.client()
+    assert "logins" not in cluster.body()["status"]
+    cluster.patch({"upgrade": {"canary": {"soakSeconds": 0}, "soakSeconds": 0}})
+    space.apply(objects.topic("entries", {"name": cluster.name}))
+    space.wait_ready("topic", "entries")
+
+    with Traffic(from_before, "entries", rate=10) as traffic:
+        wait_until(lambda: bool(traffic.acknowledged), "the client writes", every=1)
+        space.run("sluice", "upgrade", "roll", cluster.name, timeout=PATIENCE)
+        space.wait("messagingcluster", cluster.name, has_keys)
+    assert traffic.failed == []
+    assert lost_or_disordered(traffic.acknowledged, kafka.read_topic(from_before, "entries")) == []
+    assert cluster.client() == from_before
+
+    space.run("sluice", "revoke", "user", cluster.user, timeout=PATIENCE)
+    with pytest.raises(kafka.ProduceError, match=r"(?i)authoriz"):
+        kafka.produce(from_before, "entries", numbered(1))
+    assert cluster.produce("entries", numbered(1)) == 1
+
+
 @pytest.mark.timeout(2400)
 def test_running_workers_and_a_standby_survive_an_upgrade_and_the_standby_can_be_promoted(
     previous_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
@@ -343,3 +372,5 @@ def test_running_workers_and_a_standby_survive_an_upgrade_and_the_standby_can_be
     next_offset = spare.read("payments")[consumed].offset
     assert next_offset > consumed, "the workers' transaction markers make the two clusters' offsets differ"
     assert kafka.committed_offsets(spare.client(), "payers") == {("payments", 0): next_offset}
+
+    change_over_and_revoke(spare)

@@ -1,4 +1,4 @@
-"""Three brokers with ``spec.keys`` in a namespace of their own, and a record of their pods and Users."""
+"""Three brokers in a namespace of their own, and a record of their pods and Users."""
 
 import secrets
 import ssl

@@ -183,7 +183,7 @@ class Scene:
 
     def _make_cluster(self) -> Body:
         registry = {"url": self.servers.registry_relay.url, "secretName": "registry"}
-        body = objects.cluster(CLUSTER, host=self.environment.node_address, schemaRegistry=registry, keys={})
+        body = objects.cluster(CLUSTER, host=self.environment.node_address, schemaRegistry=registry)
         body["spec"]["nodePools"][0]["jvm"]["heap"] = "384m"
         body["spec"]["listeners"][-1]["certificate"] = {"secretName": "listener"}
         oidc = {"issuer": self.servers.issuer_relay.url, "audience": AUDIENCE, "caSecretRef": _ca_in("oauth")}

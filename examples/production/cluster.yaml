@@ -36,7 +36,6 @@ spec:
     log.retention.hours: "168"
   failover:
     sickLeader: Restart  # restores writes, but loses the acks=1 records that only the sick broker has
-  keys: {}  # lets you rotate and revoke credentials; adding it later restarts each node twice
   listeners:
     - name: tls
       port: 9093

@@ -22,7 +22,6 @@ spec:
           memory: 1Gi
   config:
     auto.create.topics.enable: "false"
-  keys: {}  # lets you rotate and revoke credentials; adding it later restarts each node twice
   listeners:
     # Inside the Kubernetes cluster, by client certificate.
     - name: tls

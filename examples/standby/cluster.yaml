@@ -10,7 +10,6 @@ spec:
       roles: [controller, broker]
       replicas: 3
       storage: {size: 100Gi}
-  keys: {}  # lets the standby carry out the primary's revocations
   restoreFrom:
     archive: {name: main}
     follow: true

@@ -53,6 +53,7 @@ class PlayedKafka:
     """Controllers that vote, and haven't fetched from the leader yet."""
     refuses: set[str] = field(default_factory=set)
     """Configuration keys whose values it doesn't like."""
+    has_login_classes: bool = True
     features: dict[str, tuple[int, int]] = field(default_factory=dict)
     """Level and highest level of features."""
     registered: set[int] = field(default_factory=set)
@@ -134,6 +135,8 @@ class PlayedKafka:
     ) -> None:
         if bad := self.refuses & changes.keys():
             raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"all brokers: invalid value for {sorted(bad)[0]}")
+        if not self.has_login_classes and any("dev.sluice." in str(value) for value in changes.values()):
+            raise KafkaRefusedError(Reason.KAFKA_REFUSED, "the class could not be found", code="INVALID_REQUEST")
         if validate_only:
             return
         self.fence()

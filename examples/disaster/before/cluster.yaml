@@ -16,7 +16,6 @@ spec:
         limits: {memory: 1Gi}
   config:
     auto.create.topics.enable: "false"
-  keys: {}
   listeners:
     # advertisedHost is where clients outside Kubernetes are sent to.
     - {name: outside, port: 9095, type: NodePort, authentication: TLS, advertisedHost: 127.0.0.1}

@@ -271,11 +271,15 @@ class Kafka(
                 return settings.convert_to_ms(name, self.static_config[name]), settings.STATIC
         return setting.default, settings.DEFAULT
 
+    def check_broker_config(self, changes, node):
+        """Replace it to have a broker refuse settings for a reason that only its image knows."""
+
     def set_broker_config(self, changes, node=None, *, validate_only=False, validator=None):
         """Set dynamic settings of one broker, or the default of all; None removes one.
 
         Only the broker that receives the request, ``validator``, checks whether it could apply the result.
         """
+        self.check_broker_config(changes, validator)
         config = self.default_config if node is None else self.brokers[node].config
         before, after = dict(config), settings.validate_broker_config(change_config(config, changes))
         if (broker := self.brokers.get(validator)) is not None:

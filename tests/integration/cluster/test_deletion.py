@@ -10,6 +10,7 @@ from sluice.kube.remove_finalizers import remove_finalizers
 from sluice.manifests import labels
 from sluice.manifests.metadata import decode_secret
 from tests.integration.support.clusters import (
+    RETAINED,
     apply_cluster,
     collect_garbage,
     ready_condition,
@@ -18,13 +19,12 @@ from tests.integration.support.clusters import (
     settle_cluster,
 )
 
-SECRETS = ("demo-identity", "demo-cluster-ca", "demo-clients-ca", "demo-clients-issuer")
 FINALIZER = "sluice.dev/messagingcluster"
 
 
 async def data(world: World) -> list[Body]:
     """Volumes and Secrets that can outlive a cluster, as far as nobody has deleted them."""
-    secrets = [await world.as_user.get("v1", "Secret", world.namespace, name) for name in SECRETS]
+    secrets = [await world.as_user.get("v1", "Secret", world.namespace, name) for name in RETAINED]
     bodies = [*await world.list("PersistentVolumeClaim"), *filter(None, secrets)]
     # Kubernetes lets go of a volume that is being deleted when no pod uses it; nobody does that here.
     return [body for body in bodies if "deletionTimestamp" not in body["metadata"]]
@@ -122,7 +122,7 @@ async def test_owner_references_from_the_first_release_are_removed_in_the_first_
     world.restart_operator()
     await reconcile_cluster(world)
     found = await data(world)
-    assert len(found) == 4 + len(SECRETS)
+    assert len(found) == 4 + len(RETAINED)
     assert not any(body["metadata"].get("ownerReferences") for body in found)
     assert (await world.body(world.cluster))["metadata"]["finalizers"] == [FINALIZER]
     if paused == "true":

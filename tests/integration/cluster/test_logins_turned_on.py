@@ -12,10 +12,12 @@ from sluice.api.base import API_VERSION
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster.config.broker_config import has_logins
 from tests.integration.support.clusters import (
+    PLAIN_IMAGE,
     apply_cluster,
     ready_condition,
     reconcile_cluster,
     settle_cluster,
+    settle_without_keys,
 )
 
 
@@ -32,14 +34,14 @@ async def with_classes(world: World) -> list[bool]:
     ]
 
 
-async def test_logins_are_enabled_when_the_last_node_supports_them_and_remain_after_spec_keys_is_removed(
+async def test_logins_are_enabled_when_the_last_node_supports_them_and_spec_keys_restarts_nothing(
     world: World,
 ) -> None:
-    await apply_cluster(world)
-    assert "logins" not in (await settle_cluster(world))["status"]
+    assert "logins" not in (await settle_without_keys(world))["status"]
+    assert "runs without key rotation" in (await ready_condition(world))["message"]
     assert await with_classes(world) == [False] * 3
 
-    await apply_cluster(world, keys={})
+    await apply_cluster(world)
     world.nodes.most_down = 0
     for _ in range(40):
         world.restart_operator()
@@ -57,11 +59,10 @@ async def test_logins_are_enabled_when_the_last_node_supports_them_and_remain_af
     await settle_cluster(world)
     await apply_cluster(world)
     assert (await settle_cluster(world))["status"]["logins"]
-    assert "spec.keys was removed, but nodes keep Sluice's Java classes" in (await ready_condition(world))["message"]
     assert world.nodes.revisions() == revisions
 
 
-async def test_adding_spec_keys_restarts_each_node_twice_and_later_only_a_new_quorum_ca_restarts_nodes(
+async def test_getting_keys_restarts_each_node_twice_and_later_only_a_new_quorum_ca_restarts_nodes(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pods: set[str] = set()
@@ -90,9 +91,8 @@ async def test_adding_spec_keys_restarts_each_node_twice_and_later_only_a_new_qu
                 return len(pods) - 3
         raise AssertionError(f"not at rest: {status}")
 
+    await settle_without_keys(world)
     await apply_cluster(world)
-    await settle_cluster(world)
-    await apply_cluster(world, keys={})
     assert await restarts_until_at_rest() == 6
 
     world.now += timedelta(days=300)
@@ -111,11 +111,10 @@ async def test_adding_spec_keys_restarts_each_node_twice_and_later_only_a_new_qu
 
 
 async def test_a_reverted_rolling_restart_does_not_enable_logins(world: World) -> None:
+    await settle_without_keys(world)
     await apply_cluster(world)
-    await settle_cluster(world)
-    await apply_cluster(world, keys={})
     while not any(await with_classes(world)):
         await reconcile_cluster(world)
-    await apply_cluster(world)
+    await apply_cluster(world, image=PLAIN_IMAGE)
     assert "logins" not in (await settle_cluster(world))["status"]
     assert await with_classes(world) == [False] * 3

@@ -13,6 +13,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels
 from sluice.manifests.metadata import decode_secret
 from tests.integration.support.clusters import (
+    RETAINED,
     apply_cluster,
     cluster_shape,
     collect_garbage,
@@ -23,7 +24,6 @@ from tests.integration.support.clusters import (
 
 LIVES = 300
 """More than any of these stories needs."""
-RETAINED = ("demo-identity", "demo-cluster-ca", "demo-clients-ca", "demo-clients-issuer")
 
 
 @pytest.fixture
@@ -48,7 +48,7 @@ class Witness:
             if secret["metadata"]["name"] == "demo-identity":
                 self.clusters.add(data["cluster-id"])
                 self.directories.add(data["directories"])
-            if "keystore.pem" in data:
+            if "clients-ca.pem" in data:
                 self.authorities.add((data["cluster-ca.pem"], data["clients-ca.pem"]))
         for claim in await world.list("PersistentVolumeClaim"):
             self.clusters.add(claim["metadata"]["annotations"][labels.CLUSTER_ID_ANNOTATION])
@@ -149,6 +149,6 @@ async def test_data_is_deleted_with_its_cluster_although_the_operator_is_killed_
         assert identity is not None or volumes_left[-1] == 0, "volumes without their identity"
         with suppress(Killed):
             await reconcile_cluster(world)
-    assert volumes_left == [3, 2, 1, 0, 0, 0, 0, 0], "three volumes, four Secrets, and the finalizer"
+    assert volumes_left == [3, 2, 1, 0, 0, 0, 0, 0, 0, 0], "three volumes, six Secrets, and the finalizer"
     for name in RETAINED:
         assert await world.as_user.get("v1", "Secret", world.namespace, name) is None

@@ -10,6 +10,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels, pdb_and_network_policies
 from sluice.manifests.metadata import decode_secret
 from tests.integration.support.clusters import (
+    RETAINED,
     apply_cluster,
     ready_condition,
     reconcile_cluster,
@@ -48,7 +49,11 @@ async def test_a_new_cluster_is_created_and_a_second_reconciliation_writes_nothi
         for sample in metric.samples
     }
     years = {name: round(days / 365.25) for name, days in ends.items()}
-    assert years == {"demo-cluster-ca": 10, "demo-clients-ca": 10, "demo-operator": 1, "demo-node-certificates": 1}
+    of_brokers = {f"demo-nodes-{node}-listeners": 1 for node in range(3)}
+    assert (
+        years == {"demo-cluster-ca": 10, "demo-clients-ca": 10, "demo-quorum-ca": 10, "demo-operator": 1} | of_brokers
+    )
+    assert status["logins"]
 
 
 async def test_settings_for_pods_ports_and_network_peers_are_applied_and_written_once(world: World) -> None:
@@ -332,12 +337,13 @@ async def test_a_lost_ca_is_reported_and_not_replaced_because_that_would_break_e
     await apply_cluster(world)
     await settle_cluster(world)
     before = world.nodes.revisions()
-    await world.as_user.delete("v1", "Secret", world.namespace, "demo-cluster-ca")
+    for name in ("demo-cluster-ca", "demo-cluster-issuer"):
+        await world.as_user.delete("v1", "Secret", world.namespace, name)
     for _ in range(2):
         await reconcile_cluster(world)
     ready = await ready_condition(world)
     assert ready["reason"] == "IdentityMismatch"
-    assert "restore it from a backup" in ready["message"]
+    assert "Restore one of them from a backup" in ready["message"]
     assert await world.as_user.get("v1", "Secret", world.namespace, "demo-cluster-ca") is None
     assert world.nodes.revisions() == before
 
@@ -354,7 +360,7 @@ async def test_a_rejection_by_kubernetes_is_reported_with_its_original_message(w
 async def test_a_cluster_that_is_deleted_and_applied_again_keeps_its_identity(world: World) -> None:
     await apply_cluster(world)
     first = await settle_cluster(world)
-    kept = {name: decode_secret(await world.as_user.get("v1", "Secret", world.namespace, name)) for name in _RETAINED}
+    kept = {name: decode_secret(await world.as_user.get("v1", "Secret", world.namespace, name)) for name in RETAINED}
     claims = {body["metadata"]["uid"] for body in await world.list("PersistentVolumeClaim")}
     await world.as_user.delete(API_VERSION, "MessagingCluster", world.namespace, "demo")
     world.restart_operator()
@@ -372,7 +378,7 @@ async def test_a_cluster_that_is_deleted_and_applied_again_keeps_its_identity(wo
     second = await settle_cluster(world)
     assert second["metadata"]["uid"] != first["metadata"]["uid"]
     assert second["status"]["clusterId"] == first["status"]["clusterId"]
-    for name in _RETAINED:
+    for name in RETAINED:
         assert decode_secret(await world.as_user.get("v1", "Secret", world.namespace, name)) == kept[name]
     assert {body["metadata"]["uid"] for body in await world.list("PersistentVolumeClaim")} == claims
 
@@ -459,7 +465,6 @@ async def test_brokers_that_topics_need_are_not_removed(world: World) -> None:
     await settle_cluster(world)
 
 
-_RETAINED = ("demo-identity", "demo-cluster-ca", "demo-clients-ca", "demo-clients-issuer")
 _OWNED = (
     ("v1", "Secret"),
     ("v1", "ConfigMap"),

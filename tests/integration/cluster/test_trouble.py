@@ -21,6 +21,7 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     resource_versions,
     settle_cluster,
+    settle_without_keys,
 )
 
 
@@ -225,7 +226,8 @@ async def test_a_missing_load_balancer_address_delays_only_the_nodes_that_need_i
     assert world.nodes.kafka.defaults["log.cleaner.threads"].value == "2"
     changed = {name for name, uid in world.nodes.revisions().items() if pods[name] != uid}
     assert changed == {"demo-c-0-0", "demo-c-1-0", "demo-c-2-0", "demo-b-100-0"}
-    assert (await resource_versions(world))["Secret demo-node-certificates"] == secrets["Secret demo-node-certificates"]
+    for name in ("Secret demo-node-certificates", "Secret demo-b-101-listeners"):
+        assert (await resource_versions(world))[name] == secrets[name]
     await _assign(world, "demo-lb-101", "192.0.2.2")
     await settle_cluster(world)
     assert world.nodes.revisions()["demo-b-101-0"] != pods["demo-b-101-0"]
@@ -378,8 +380,7 @@ async def test_nodes_with_expired_certificates_are_restarted_after_a_minute_with
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Nobody can ask Kafka before most of them have new ones."""
-    await apply_cluster(world)
-    await settle_cluster(world)
+    await settle_without_keys(world)
     before = set(world.nodes.revisions().values())
     answer = world.nodes.kafka.describe_quorum
 

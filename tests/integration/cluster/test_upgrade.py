@@ -435,11 +435,9 @@ async def test_changing_the_advertised_host_is_one_upgrade_with_a_canary_and_res
     await settle_cluster(world)
     assert restarts == 3
     assert world.nodes.revisions() == pods
-    for pod in await world.list("Pod"):
-        [tls] = [volume["secret"]["secretName"] for volume in pod["spec"]["volumes"] if volume["name"] == "tls"]
-        pair = parse_keystore(
-            decode_secret(await world.as_user.get("v1", "Secret", world.namespace, tls))["keystore.pem"]
-        )
+    for node in range(3):
+        files = decode_secret(await world.as_user.get("v1", "Secret", world.namespace, f"demo-nodes-{node}-listeners"))
+        pair = parse_keystore(files["keystore-outside.pem"])
         ca = decode_secret(await world.as_user.get("v1", "Secret", world.namespace, "demo-cluster-ca"))["ca.crt"]
         assert pair is not None
         facts = inspect_certificate(pair, ca)

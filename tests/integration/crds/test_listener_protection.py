@@ -14,7 +14,7 @@ ROUTE = {
     "brokerHost": "broker-{nodeId}.example.com",
 }
 PEERS = {"clientPeers": [{"podSelector": {}}]}
-CLUSTER = GOOD["MessagingCluster"] | {"keys": {}}
+CLUSTER = GOOD["MessagingCluster"]
 USER = {"clusterRef": {"name": "demo"}, "authentication": "None"}
 
 
@@ -53,7 +53,6 @@ def test_an_invalid_listener_or_one_without_its_confirmation_is_rejected(
 @pytest.mark.parametrize(
     ("spec", "sentence"),
     [
-        (GOOD["MessagingCluster"] | {"listeners": [PLAIN]}, "without authentication requires spec.keys"),
         (CLUSTER | {"listeners": [PLAIN | PEERS], "networkPolicy": {"enabled": False}}, "without NetworkPolicies"),
         (
             {"external": {"bootstrapServers": ["a:1"]}, "listeners": [{"name": "tls", "port": 9093} | PEERS]},

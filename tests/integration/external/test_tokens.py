@@ -110,7 +110,7 @@ def site(kubeconfig: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
         listeners = [{"name": "company", "port": 9095, "authentication": "OIDC", "oidc": oidc}]
         metadata = {"name": "demo", "namespace": "here", "uid": "1", "resourceVersion": "1"}
         metadata["creationTimestamp"] = "2026-01-01T00:00:00Z"
-        spec = {"nodePools": [POOL], "keys": {}, "listeners": listeners}
+        spec = {"nodePools": [POOL], "listeners": listeners}
         cluster: Any = parse({"kind": "MessagingCluster", "metadata": metadata, "spec": spec})
         listener, mount = cluster.spec.listeners[0], tmp_path_factory.mktemp("mount")
         (mount / keys_file(listener)).write_text(json.dumps(issuer.pages()["/apps/keys"]))

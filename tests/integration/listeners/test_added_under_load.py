@@ -24,7 +24,6 @@ from tests.integration.support.made_nodes import made_cluster, restart_replaced_
 
 STORAGE = {"storage": {"size": "1Gi"}}
 SPEC = {
-    "keys": {},
     "probe": {"enabled": False},
     "config": CALM,
     "nodePools": [

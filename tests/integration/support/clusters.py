@@ -18,6 +18,11 @@ MADE: Final = (
     ("networking.k8s.io/v1", "NetworkPolicy"),
 )
 """What the operator makes for a cluster."""
+RETAINED: Final = tuple(
+    f"demo-{name}" for name in ("identity", "cluster-ca", "cluster-issuer", "clients-ca", "clients-issuer", "quorum-ca")
+)
+"""The Secrets that outlive a cluster."""
+PLAIN_IMAGE: Final = "example.com/kafka:without-logins"
 _HASH: Final = re.compile(r"-[0-9a-f]{10}$")
 
 
@@ -41,6 +46,14 @@ async def apply_cluster(world: World, **changes: Any) -> None:
         ],
     } | changes
     await world.as_user.apply(world.manifest("MessagingCluster", CLUSTER, spec))
+
+
+async def settle_without_keys(world: World) -> Body:
+    """Bring up a cluster whose image has no login classes, so that its nodes read their certificates only at start."""
+    world.nodes.kafka.has_login_classes = False
+    await apply_cluster(world, image=PLAIN_IMAGE)
+    await settle_cluster(world)
+    return await settle_cluster(world)
 
 
 async def reconcile_cluster(world: World) -> Outcome:

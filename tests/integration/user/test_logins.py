@@ -179,7 +179,7 @@ async def test_a_rotation_does_not_disturb_a_client_and_the_old_login_is_removed
     key = await here.apply("User", name, {"authentication": authentication, "acls": WRITE})
     first = await secret_of(here, key)
     await understand_logins(here)
-    assert await secret_of(here, key) == first, "credentials from before spec.keys stay"
+    assert await secret_of(here, key) == first, "credentials from before the cluster had keys stay"
 
     with writing(first) as old:
         assert await old.next_answers() == {None}
@@ -378,11 +378,12 @@ async def test_previous_certificates_never_work_for_a_new_user_with_the_same_nam
     await here.delete(key)
     await here.settle(key)
 
-    async def nothing_left() -> bool:
+    async def has_only_the_record() -> bool:
         answers = [await here.admin.describe_acls(node=node) for node in brokers.nodes]
-        return not any(acl.principal.endswith(":heir") for acls in answers for acl in acls)
+        left = {acl.principal for acls in answers for acl in acls if acl.principal.endswith(":heir")}
+        return left == {"OldCertificate:heir"}
 
-    await eventually(nothing_left)
+    await eventually(has_only_the_record)
     here.now = datetime.now(UTC)
     third = await secret_of(here, await here.apply("User", "heir", {"acls": WRITE}))
     for_all = AclBinding("Topic", "bills", "Literal", "User:*", "*", "Write", "Allow")

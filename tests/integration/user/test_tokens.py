@@ -74,7 +74,7 @@ class Site:
         company = FOR_COMPANY["spec"]["listeners"][1]
         company = company | {"oidc": company["oidc"] | {"issuer": self.issuer.url, **oidc}}
         listeners = [*FOR_PODS["spec"]["listeners"], company]
-        return {"nodePools": [POOL], "keys": {}, "listeners": listeners, "allowedNamespaces": ["*"]}
+        return {"nodePools": [POOL], "listeners": listeners, "allowedNamespaces": ["*"]}
 
     @asynccontextmanager
     async def opened(self) -> AsyncIterator[World]:
@@ -473,9 +473,7 @@ async def test_a_switch_to_tokens_with_a_revocation_completes_although_the_opera
 
 
 async def test_invalid_token_settings_are_rejected_with_a_solution(site: Site, here: World) -> None:
-    without_keys = {name: value for name, value in site.spec().items() if name != "keys"}
     for kind, spec, remedy in (
-        ("MessagingCluster", without_keys, "add keys: {}"),
         ("MessagingCluster", site.spec(issuer="http://login.example.com"), "begins with https://"),
         ("MessagingCluster", site.spec(audience="a,b"), "without spaces or commas"),
         ("User", {"authentication": "ServiceAccount"}, "serviceAccountName have to be used together"),
@@ -500,7 +498,7 @@ async def test_only_adding_or_removing_a_token_listener_restarts_nodes(world: Wo
 
     with running_issuer(tmp_path) as issuer:
         site = Site(Path(), world.namespace, issuer, tmp_path)
-        await apply_cluster(world, keys={}, listeners=site.spec()["listeners"])
+        await apply_cluster(world, listeners=site.spec()["listeners"])
         await reconcile_until("Secret company-ca is missing")
         revisions = world.nodes.revisions()
         metadata = {"name": "company-ca", "namespace": world.namespace}
@@ -511,14 +509,14 @@ async def test_only_adding_or_removing_a_token_listener_restarts_nodes(world: Wo
 
         issuer.change_key()
         listeners = site.spec(jwksUri=f"{issuer.url}/keys", namespaces=[])["listeners"]
-        await apply_cluster(world, keys={}, listeners=listeners)
+        await apply_cluster(world, listeners=listeners)
         await reconcile_until(issuer.key_id)
     world.restart_operator()
     await reconcile_until("Listener company continues to use the last known keys")
     await settle_cluster(world)
     assert (world.nodes.revisions(), issuer.key_id in await keys()) == (revisions, True)
 
-    await apply_cluster(world, keys={}, listeners=[{"name": "tls", "port": 9093}])
+    await apply_cluster(world, listeners=[{"name": "tls", "port": 9093}])
     await reconcile_cluster(world)
     assert issuer.key_id in await keys(), "a node that may be put back needs the file"
     await settle_cluster(world)

@@ -27,7 +27,7 @@ async def revoke(world: World) -> int:
 
 
 @pytest.mark.parametrize(
-    ("authentication", "told"), [("TLS", "has no spec.keys. Add keys: {}"), ("External", "remove its spec.acls")]
+    ("authentication", "told"), [("TLS", "run kubectl sluice upgrade roll"), ("External", "remove its spec.acls")]
 )
 async def test_what_cannot_be_revoked_is_not_asked_for(
     authentication: str, told: str, capsys: pytest.CaptureFixture[str]
@@ -61,7 +61,8 @@ async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytes
 
 
 @pytest.mark.parametrize(
-    ("keys", "code", "told"), [(True, 0, "reject this User's previous credentials"), (False, 1, "no spec.keys")]
+    ("keys", "code", "told"),
+    [(True, 0, "reject this User's previous credentials"), (False, 1, "didn't support key rotation")],
 )
 async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_user_was_revoked(
     keys: bool, code: int, told: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch

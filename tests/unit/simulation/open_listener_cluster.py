@@ -14,7 +14,7 @@ PLAIN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", 
 @contextmanager
 def cluster_with_open_listener(listener=PLAIN):
     simulation = Simulation((OwnCluster,), ONE_NODE)
-    simulation.cluster.spec |= {"keys": {}, "listeners": [TLS, listener]}
+    simulation.cluster.spec |= {"listeners": [TLS, listener]}
     with simulation:
         wait_until(simulation, lambda: "unusedSince" in read_listener(simulation))
         yield simulation

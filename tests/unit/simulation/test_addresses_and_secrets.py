@@ -17,6 +17,7 @@ from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from harness.simulation.subjects.endpoints.certificates import DAY, find_fault, issue
 from harness.simulation.subjects.endpoints.cluster import PublishedCluster
 from harness.simulation.subjects.endpoints.company import put_secret
+from harness.simulation.subjects.own_cluster.nodes import PLAIN_IMAGE
 from harness.simulation.subjects.standby import STANDBY
 from harness.tls.company_pki import Issued
 from sluice.api.objects import Key
@@ -40,7 +41,6 @@ SPEC = {
         {"name": "plain", "port": 9092, "authentication": SCRAM, "tls": False},
         {"name": "outside", "port": 9094, "type": "LoadBalancer"},
     ],
-    "keys": {},
     "bootstrapServices": [{"name": NAME}],
 }
 OLD_CAS = {
@@ -203,10 +203,10 @@ def test_a_service_that_an_earlier_cluster_of_the_same_name_has_left_is_gone_bef
         assert not any(seen)
 
 
-@pytest.mark.parametrize("keys", [{}, None], ids=["reloaded", "restarted"])
-def test_a_name_that_is_listed_and_confirmed_together_waits_for_the_certificates(keys):
+@pytest.mark.parametrize("image", [None, PLAIN_IMAGE], ids=["reloaded", "restarted"])
+def test_a_name_that_is_listed_and_confirmed_together_waits_for_the_certificates(image):
     with one_broker_story() as simulation:
-        create_cluster(simulation, keys=keys, bootstrapServices=None)
+        create_cluster(simulation, image=image, bootstrapServices=None)
         pods = list_pod_ids(simulation)
         trusted = read_secret(simulation, "demo-ca-cert")["ca.crt"]
         faults = []
@@ -220,7 +220,7 @@ def test_a_name_that_is_listed_and_confirmed_together_waits_for_the_certificates
         confirm(simulation)
         wait_until(simulation, lambda: simulation.is_ready(CLUSTER) and simulation.get(SERVICE))
         assert set(faults) == {None}
-        assert (list_pod_ids(simulation) == pods) == (keys is not None)
+        assert (list_pod_ids(simulation) == pods) == (image is None)
 
 
 def test_a_service_that_strimzi_takes_back_is_neither_changed_nor_deleted():

@@ -17,7 +17,6 @@ from sluice.kafka.wire.single_requests import connect_to_topic
 def build_simulation(nodes):
     simulation = Simulation((OwnCluster, BrokerStarts), 2)
     simulation.cluster.size = simulation.cluster.spec["nodePools"][0]["replicas"] = nodes
-    simulation.cluster.spec["keys"] = {}
     return simulation
 
 

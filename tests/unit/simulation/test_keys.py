@@ -10,7 +10,7 @@ from harness.simulation.subjects.users.promises import USERS, to_secret_key
 from sluice.plan.doctor.object_advice import diagnose_object
 
 WITHOUT_KEYS = 1
-"""A seed whose cluster begins without ``spec.keys``."""
+"""A seed whose external cluster begins without ``spec.keys``."""
 WITH_KEYS = 2
 
 
@@ -145,9 +145,8 @@ def test_a_password_that_was_revoked_while_its_namespace_was_not_allowed_is_not_
 
 
 @pytest.mark.parametrize("secret_deleted", [True, False])
-@pytest.mark.parametrize("keys_at_first", [True, False])
-def test_a_revocation_from_a_time_when_the_namespace_was_not_allowed_outlasts_a_restore(keys_at_first, secret_deleted):
-    with story("keys", WITH_KEYS if keys_at_first else WITHOUT_KEYS) as simulation:
+def test_a_revocation_from_a_time_when_the_namespace_was_not_allowed_outlasts_a_restore(secret_deleted):
+    with story("keys", WITH_KEYS) as simulation:
         leaked = simulation.users.find_present(USERS["shop"])
         simulation.users.allow(allowed="billing", tenants=False)
         simulation.users.set_keys(policy="on request")

@@ -34,7 +34,6 @@ class AccessCluster(OwnCluster):
         super().prepare()
         self.death, self._numbers = None, count(1)
         self.size = self.spec["nodePools"][0]["replicas"] = 1
-        self.spec["keys"] = {}
         self.spec["maintenanceWindows"] = [{"schedule": "0 2 * * 6", "durationMinutes": 120}]
         self.spec["listeners"] += [
             {"name": "partners", "port": PORTS["partners"], "authentication": SCRAM},

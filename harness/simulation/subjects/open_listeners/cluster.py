@@ -120,10 +120,9 @@ class OpenCluster(OwnCluster):
         simulation.kubernetes.watch(self._call_kubelet, {"Service"})
         simulation.kafka.check_client = self._check_own_connection
         self._choose_layout(chance.choice(_LAYOUTS))
-        self.spec["keys"] = {}
         self.spec["listeners"][1]["tls"] = chance.random() < 0.5
         if chance.random() < 0.25:
-            self.spec["image"] = OLD_IMAGE
+            self.spec |= {"image": OLD_IMAGE, "keys": {}}  # so the image isn't checked first
             return
         for name in chance.sample(sorted(PORTS), 2):
             choices = chance.choice(_DRAWN_KINDS), chance.choice(OPEN_USERS), chance.choice(_PEER_CHOICES)

@@ -94,7 +94,7 @@ class StrimziObjects(Subject):
             self._put_secret(f"{name}-cert", {"ca.crt": authority.pem})
             if self.lends_authorities:
                 certificate = {"name": f"{name}-cert", "key": "ca.crt"}
-                cluster.spec["keys"][field] = {"secretName": name, "caSecretRef": certificate}
+                cluster.spec.setdefault("keys", {})[field] = {"secretName": name, "caSecretRef": certificate}
 
     def _put_secret(self, name, texts):
         metadata = {"namespace": CLUSTER.namespace, "name": name, "labels": _LABELS["Strimzi"]}

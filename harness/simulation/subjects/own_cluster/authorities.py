@@ -119,7 +119,7 @@ class Authorities(Subject):
             simulation.violate("no key of a CA leaves its namespace", f"ca.crt of {secret} has one")
         had, self._trusting[user] = self._trusting.get(user), None
         if all(nodes.is_signed(trusted, nodes.find_keystore(node)) for node in nodes.loaded):
-            # Until the cluster has status.keys, a CA takes over by restarts, as it does without spec.keys.
+            # Until the cluster has status.keys, a CA takes over by restarts.
             # Sluice names Secrets when the new CA begins to sign: too early for one that somebody puts back later.
             in_time = had == trusted or all(nodes.is_signed(trusted, one) for one in nodes.list_next_keystores())
             self._trusting[user] = trusted if _has_keys(self) and in_time else None

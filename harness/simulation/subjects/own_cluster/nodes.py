@@ -15,6 +15,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from harness.simulation.kafka import Acl
+from harness.simulation.kafka.errors import RefusalError
 from harness.simulation.obstacles import QUOTA, build_pending_status, tell_creation
 from harness.simulation.simulation import OPERATOR_PRINCIPAL
 from harness.simulation.subjects.users.credentials import read_secret
@@ -26,7 +27,9 @@ _CLUSTER = "sluice.dev/cluster"
 _NODE_ID = "sluice.dev/node-id"
 APPROVED = "example.com/approved"
 OLD_IMAGE = "example.com/broker:without-open-listeners"
-"""A value for ``spec.image``. Every other image has the classes for open listeners."""
+"""A value for ``spec.image``. It has the classes for logins, but not those for open listeners."""
+PLAIN_IMAGE = "example.com/broker:without-logins"
+"""A value for ``spec.image``. It has none of Sluice's classes."""
 _AUTHORIZER = "dev.sluice.kafka.LoginAuthorizer"
 _OPEN_BUILDER = "dev.sluice.kafka.OpenPrincipalBuilder"
 _OPEN_LOGGER = "sluice.open-listeners"
@@ -78,6 +81,7 @@ class PlayedNodes:
         kafka.authorizer, kafka.super_users = True, {OPERATOR_PRINCIPAL}
         kafka.trusts = lambda pem: any(self.accepts(files["cluster-ca.pem"], pem) for files in self.loaded.values())
         self._answer, kafka.answer = kafka.answer, self._answer_as_image
+        kafka.check_broker_config = self._load_classes
 
     def accepts(self, truststore, keystore):
         """Whether somebody with this truststore accepts the first certificate of a keystore now."""
@@ -193,8 +197,15 @@ class PlayedNodes:
         body = self._server.peek("ConfigMap", self._namespace, name)
         return body and parse_properties(body["data"]["server.properties"])
 
-    def _fail_to_start(self, pod):
-        ended = {"exitCode": 1, "reason": "Error", "message": f"fatal: Class {_OPEN_BUILDER} could not be found"}
+    def _load_classes(self, changes, node):
+        """A broker loads the classes in the settings that it validates."""
+        own = [value for value in changes.values() if str(value).startswith("dev.sluice.")]
+        pods = (pod for pod in self._list("Pod") if pod["metadata"]["labels"][_NODE_ID] == str(node))
+        if own and any(_read_image(pod) == PLAIN_IMAGE for pod in pods):
+            raise RefusalError("INVALID_REQUEST", f"Class {own[0]} could not be found")
+
+    def _fail_to_start(self, pod, missing):
+        ended = {"exitCode": 1, "reason": "Error", "message": f"fatal: Class {missing} could not be found"}
         container = {
             "name": "kafka",
             "ready": False,
@@ -213,9 +224,12 @@ class PlayedNodes:
         kafka, meta = self._kafka, pod["metadata"]
         node = int(meta["labels"][_NODE_ID])
         self._running[node] = meta["uid"]
-        has_old_image = pod["spec"]["containers"][0]["image"] == OLD_IMAGE
+        has_old_image = _read_image(pod) == OLD_IMAGE
         if has_old_image and list_open_listeners(properties):
-            self._fail_to_start(pod)
+            self._fail_to_start(pod, _OPEN_BUILDER)
+            return
+        if _read_image(pod) == PLAIN_IMAGE and properties.get("authorizer.class.name") == _AUTHORIZER:
+            self._fail_to_start(pod, _AUTHORIZER)
             return
         self.properties[node] = properties
         if not has_old_image and properties.get("authorizer.class.name") == _AUTHORIZER:
@@ -253,7 +267,7 @@ class PlayedNodes:
         """A change of a broker's configuration reloads its files, and ``LoginUse:`` has the use of logins."""
         kafka = self._kafka
         principal = OPERATOR_PRINCIPAL if principal == "User:sluice-operator" else principal  # as checks know it
-        if request.name.startswith("IncrementalAlterConfigs"):
+        if request.name.startswith("IncrementalAlterConfigs") and not request.validate_only:
             for resource in request.resources:
                 if resource.resource_type == 4 and resource.resource_name:
                     self._reload(int(resource.resource_name))
@@ -277,6 +291,10 @@ class PlayedNodes:
                 for address, time in (clients or {"": max(seen[""], started)}).items():
                     host = f"{int((now - time) * 1000)} {address}".strip()
                     yield Acl("User", acl.name, "Literal", asked, host, "Describe", "Allow")
+
+
+def _read_image(pod):
+    return pod["spec"]["containers"][0]["image"]
 
 
 def _find_keystore(files):

@@ -53,7 +53,7 @@ class RenamedUsers(Subject):
         return list(_KINDS)[:3] if self.is_external else list(_KINDS)
 
     def list_rotated_kinds(self):
-        if "keys" not in self.simulation.cluster.spec:
+        if self.is_external and "keys" not in self.simulation.cluster.spec:
             return []
         return ["password"] if self.is_external else ["password", "certificate"]
 

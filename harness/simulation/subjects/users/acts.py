@@ -1,7 +1,5 @@
 """What teams, the cluster's owner and other controllers do to Users."""
 
-import math
-
 from harness.simulation.subject import action
 from harness.simulation.subjects.cluster import ALL_NAMES, CLUSTER, CLUSTER_REF, NAMESPACES
 from harness.simulation.subjects.users.credentials import encode_values
@@ -31,7 +29,7 @@ def _has_secret(users, team, **_):
 
 
 class Users(AccessPromises):
-    """Each namespace has a team with one User. Every other history begins without ``spec.keys``."""
+    """Each namespace has a team with one User. Every other external cluster begins without ``spec.keys``."""
 
     name = "users"
 
@@ -39,14 +37,13 @@ class Users(AccessPromises):
         super().__init__(simulation)
         self._count = 0
         self._may_get_principals = set()
-        self._early_requests = {}
 
     def prepare(self):
         super().prepare()
         simulation = self.simulation
         simulation.kafka.super_users.add(f"User:{_ADMINISTRATOR}")
         self.foreign.add(_ADMINISTRATOR)
-        if simulation.seed // 2 % 2:
+        if self.is_external and simulation.seed // 2 % 2:
             simulation.cluster.spec["keys"] = {}
         if self.is_external and simulation.seed // 4 % 2:  # as with ZooKeeper
             simulation.kafka.unsupported.add("DescribeQuorum")
@@ -82,18 +79,10 @@ class Users(AccessPromises):
         self._edit_cluster({"allowedNamespaces": allowed.split(), "tenants": listed})
 
     def _edit_cluster(self, changes):
-        """After a restore, any edit may bring ``spec.keys`` back from Git."""
         simulation = self.simulation
         simulation.edit(CLUSTER, changes)
         for team in set(NAMESPACES) - set(self.cluster_spec["allowedNamespaces"]):
             self.upset(USERS[team])
-        if "keys" in self.cluster_spec:
-            for user, time in self._early_requests.items():
-                if not any(
-                    "no effect" in one.text and REVOKE in one.text for one in simulation.find_notices(user, time)
-                ):
-                    self.upset(user)  # The operator can't know that the request came first.
-            self._early_requests.clear()
 
     @action(3, when=lambda users: users.simulation.faults.is_calm())
     def review_access(self):
@@ -141,12 +130,8 @@ class Users(AccessPromises):
         self._count += 1
         self._may_get_principals.add(user)
         value, ending = f"{self._count} leaked", self.list_issued(user)
-        if self.is_external or "keys" in self.cluster_spec:
-            self.upset(user)
-            self.requests[value] = ending
-        else:
-            # An answer doesn't tell which of two requests it is about.
-            self._early_requests[user] = math.inf if REVOKE in self._list_annotations(user) else simulation.now
+        self.upset(user)
+        self.requests[value] = ending
         simulation.annotate(user, {REVOKE: value})
 
     @action(0.5, team=NAMESPACES)

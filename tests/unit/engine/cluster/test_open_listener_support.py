@@ -67,7 +67,7 @@ async def test_a_cluster_without_an_open_listener_has_no_condition_and_no_permis
 
 async def test_a_controller_with_older_classes_is_waited_for_and_reported_by_the_doctor(world, observed):
     assert await check(world, observed, {BROKER: NEW, CONTROLLER: OLD}) == ["False"]
-    assert "waiting for node demo-n-0 to restart with spec.keys" in obstacle(world)
+    assert "waiting for node demo-n-0 to restart with a broker image" in obstacle(world)
     findings = diagnose_cluster(ClusterFacts(key=DEMO, cluster=world.get(DEMO)), world.now)
     assert [one.severity.label for one in findings if one.reason == "OpenListenersPending"] == ["warning"]
 

@@ -231,7 +231,7 @@ async def test_the_age_of_a_companys_ca_counts_from_the_start_of_its_validity(wo
 async def test_requests_from_before_the_cluster_had_keys_are_named_and_never_carried_out(world: World) -> None:
     nodes = ReloadingNodes(world, caOverlap="10s")
     nodes.annotations = {subject.annotation: "last year" for subject in Subject}
-    assert "requests require spec.keys" in describe_ignored_requests(nodes.annotations, None)[0]
+    assert "can't reload certificates yet" in describe_ignored_requests(nodes.annotations, None)[0]
     assert "an external cluster" in describe_ignored_requests(nodes.annotations, None, external=True)[0]
     await nodes.settle()
     await nodes.settle()

@@ -189,7 +189,7 @@ async def test_a_read_that_continues_misses_no_revocation_and_forgets_none(is_cr
 async def test_a_standby_without_keys_warns_and_follows_when_it_has_them():
     primary, standby = await make_pair("own", "own without keys")
     old, plan = read_secret(standby), copy_point(primary, standby)
-    assert "Set keys: {}" in "".join(await follow(standby, plan))
+    assert "run kubectl sluice upgrade roll" in "".join(await follow(standby, plan))
     put_own_cluster(standby, keys={})
     show_standby(standby)
     assert await promote(standby, plan) == []

@@ -44,7 +44,7 @@ def world() -> World:
 
 
 async def from_before(world: World, way: str = SCRAM, **spec: object) -> Secret:
-    """The Secret of a User that is older than its cluster's spec.keys."""
+    """The Secret of a User that is older than its cluster's keys."""
     first = await apply_user(world, way, **spec)
     put_own_cluster(world, keys={})
     assert await reconcile_user(world) == first
@@ -350,7 +350,7 @@ async def test_without_logins_in_the_cluster_nothing_changes_and_the_condition_s
     annotate_user(world, "revoke")
     assert await reconcile_user(world, days=2) == first
     assert world.message(USER_KEY).startswith(
-        "setting spec.keys and the annotation sluice.dev/revoke has no effect: MessagingCluster demo has no spec.keys"
+        "setting spec.keys and the annotation sluice.dev/revoke has no effect: not all nodes of MessagingCluster demo"
     )
     put_own_cluster(world, logins=False, keys={})
     assert await reconcile_user(world) == first

@@ -411,7 +411,7 @@ async def test_without_keys_the_user_says_that_its_old_credentials_remain():
     old = await apply_legacy(world, "TLS")
     error = await world.try_reconcile(put_legacy(world))
     assert isinstance(error, WaitingError)
-    assert "requires spec.keys" in error.message
+    assert "to enable key rotation" in error.message
     assert "previous credentials remain valid" in error.message
     assert lets_in(world, old, "legacy")
 

@@ -44,7 +44,7 @@ class BillingUser:
 
 
 def make_login_world() -> World:
-    """A cluster that Sluice runs, without ``spec.keys``. ``world.billing`` is about a User in another namespace."""
+    """A cluster that Sluice runs, before it has keys. ``world.billing`` is about a User in another namespace."""
     world = World(UserReconciler)
     world.now, world.billing = START, BillingUser()
     world.network.add("kafka:1", world.kafka)
