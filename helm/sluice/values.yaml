@@ -34,7 +34,7 @@ watchNamespaces: []
 logLevel: INFO
 
 # DNS domain of the Kubernetes cluster. The brokers' certificates contain host names in this domain, so changing it
-# renews the certificates. That restarts the brokers of every cluster that doesn't set spec.keys.
+# renews the certificates.
 clusterDomain: cluster.local
 
 # Whether MessagingClusters may have listeners without authentication. If false, Sluice rejects new listeners of this
