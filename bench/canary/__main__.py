@@ -1,7 +1,8 @@
 """``python -m bench.canary``: whether a canary stops bad changes and lets harmless ones pass, with real clients.
 
-Each case runs on three Kafka nodes in pods, and is stored when it ends. The parts ``bad``, ``harmless`` and ``further``
-each take less than an hour on one Kafka cluster. The clients' logs are kept in ``artifacts/canary-<case>/``.
+Each case runs on three Kafka nodes in pods, and is stored when it ends. The parts ``bad``, ``harmless``, ``further``,
+``limits`` and ``silences`` each take less than an hour on one Kafka cluster. The clients' logs are kept in
+``artifacts/canary-<case>/``.
 
 The benchmark requires the embedded Kubernetes cluster. You can also pass the names of single cases. The result file
 keeps all runs of each case, with their timelines of Sluice's conditions and Events, and ``further_changes_stopped``
@@ -14,7 +15,7 @@ second. In the cases with groups or transactions, each broker coordinates one of
 
 The canary's soak has its default of 60 seconds, the last soak takes 5 seconds, and the progress deadline is 120
 seconds. The brokers use the ``CALM`` settings of the end-to-end scenarios. ``--clusters 4`` runs the cases on four
-Kafka clusters side by side, which takes about 32 minutes.
+Kafka clusters side by side. On two cores, that needs ``--lenient``.
 """
 
 import argparse
@@ -30,12 +31,9 @@ from typing import Final
 
 from rich.console import Console
 
-from bench.canary.results import Results, describe
+from bench.canary.results import CASES, PARTS, Results, describe
 from bench.common import tell
-from harness.canary.bad_changes import BAD_CHANGES, SICK_LEADER
 from harness.canary.case import Case
-from harness.canary.further_changes import FURTHER_CHANGES
-from harness.canary.harmless import HARMLESS
 from harness.canary.trial import Findings, Trial, create_cluster
 from harness.local_kubernetes.provider import choose
 from harness.scenarios import artifacts, objects
@@ -43,8 +41,6 @@ from harness.scenarios.cluster import KafkaCluster
 from harness.scenarios.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "canary.json"
-PARTS: Final = {"bad": (*BAD_CHANGES, SICK_LEADER), "harmless": HARMLESS, "further": FURTHER_CHANGES}
-CASES: Final = {case.name: case for part in PARTS.values() for case in part}
 _STAGGER_SECONDS: Final = 20
 """The time between the starts of two Kafka clusters, so that their brokers don't all restart together."""
 
@@ -52,8 +48,9 @@ _STAGGER_SECONDS: Final = 20
 class Runner:
     """Runs cases one after another, and reuses a Kafka cluster for as long as they pass."""
 
-    def __init__(self, environment: Environment) -> None:
+    def __init__(self, environment: Environment, *, is_lenient: bool) -> None:
         self._environment = environment
+        self._is_lenient = is_lenient
         self._namespace: str | None = None
         self._cluster: KafkaCluster | None = None
 
@@ -91,7 +88,9 @@ class Runner:
         self._namespace = f"e2e-canary-{secrets.token_hex(2)}"
         self._environment.kubectl.apply(objects.namespace(self._namespace))
         space = self._environment.kubectl.within(self._namespace)
-        self._cluster = create_cluster(space, self._environment.node_address, case.listeners)
+        self._cluster = create_cluster(
+            space, self._environment.node_address, case.listeners, is_lenient=self._is_lenient
+        )
         return self._cluster
 
 
@@ -104,6 +103,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         "names", nargs="*", help=f"parts or cases to run, in this order (default: all): {', '.join([*PARTS, *CASES])}"
     )
     parser.add_argument("--clusters", type=int, default=1, help="number of Kafka clusters that run cases side by side")
+    parser.add_argument("--lenient", action="store_true", help="set maxLatencyPercent to 1000 instead of its default")
     parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")
     options = parser.parse_args(arguments)
     if unknown := [name for name in options.names if name not in PARTS | CASES]:
@@ -115,12 +115,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
     chosen = dict.fromkeys(case for name in options.names or PARTS for case in _select(name))
     waiting = deque(chosen if options.names else sorted(chosen, key=lambda case: -case.minutes))
     console, results, environment = Console(), Results(options.output), prepare(images=USUAL_IMAGES)
-    circumstances = {"commit": run(["git", "rev-parse", "--short", "HEAD"]).strip(), "clusters": options.clusters}
+    commit = run(["git", "rev-parse", "--short", "HEAD"]).strip()
+    circumstances = {"commit": commit, "clusters": options.clusters, "lenient": options.lenient}
     passed = []
 
     def run_cases(number: int) -> None:
         time.sleep(number * _STAGGER_SECONDS)
-        runner = Runner(environment)
+        runner = Runner(environment, is_lenient=options.lenient)
         try:
             while (case := _take(waiting)) is not None:
                 console.print(f"{time.strftime('%X')} {case.name}: {case.description}")

@@ -3,7 +3,7 @@
 import json
 import os
 import statistics
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,8 +17,19 @@ from harness.canary.bad_changes import BAD_CHANGES, SICK_LEADER
 from harness.canary.case import Case
 from harness.canary.further_changes import FURTHER_CHANGES
 from harness.canary.harmless import HARMLESS
+from harness.canary.limits import HARMFUL_LIMITS, HARMLESS_LIMITS
 from harness.canary.outages import Outage, measure_span
+from harness.canary.silences import HIDDEN_REFUSAL, STOPPED_CLIENTS
 from harness.canary.trial import Findings
+
+PARTS: Final = {
+    "bad": (*BAD_CHANGES, SICK_LEADER),
+    "harmless": HARMLESS,
+    "further": FURTHER_CHANGES,
+    "limits": (*HARMFUL_LIMITS, *HARMLESS_LIMITS),
+    "silences": (HIDDEN_REFUSAL, *STOPPED_CLIENTS),
+}
+CASES: Final = {case.name: case for part in PARTS.values() for case in part}
 
 PASSED: Final = "passed"
 FAILED: Final = "failed"
@@ -46,7 +57,13 @@ def compute_figures(cases: Mapping[str, Entry]) -> dict[str, float]:
         prompt = [entry for entry in bad if entry["result"] == PASSED and entry["rolled_back"] and not entry["paused"]]
         spans = [span for entry in prompt if (span := measure_span(_read_outages(entry))) is not None]
         figures["client_outage_s"] = round(statistics.median(spans), 1) if spans else None
-    if harmless := select(HARMLESS):
+    if limits := select(HARMFUL_LIMITS):
+        figures |= _compute_limit_figures(limits)
+    if hidden := select([HIDDEN_REFUSAL]):
+        figures["hidden_refusals_stopped"] = sum(entry["result"] == PASSED for entry in hidden)
+    if stopped := select(STOPPED_CLIENTS):
+        figures["stopped_client_rollbacks"] = sum(entry["rolled_back"] for entry in stopped)
+    if harmless := select([*HARMLESS, *HARMLESS_LIMITS]):
         figures["false_rollbacks"] = sum(map(_count_false_actions, harmless))
         figures["harmless_cases_passed"] = sum(entry["result"] == PASSED for entry in harmless)
     for entry in select([SICK_LEADER]):
@@ -62,6 +79,18 @@ def compute_figures(cases: Mapping[str, Entry]) -> dict[str, float]:
     figures["lost_records"] = sum(counted) if counted else None
     figures["cases_not_measured"] = sum(entry["result"] == NOT_MEASURED for entry in cases.values())
     return {name: value for name, value in figures.items() if value is not None}
+
+
+def _compute_limit_figures(entries: Sequence[Entry]) -> dict[str, float | None]:
+    """If an outage had no end, or a case ended before it had counted, the figure isn't known."""
+    measured = [entry for entry in entries if entry["result"] != NOT_MEASURED]
+    spans = [measure_span(_read_outages(entry)) for entry in measured]
+    elsewhere = [entry["facts"].get("outages_on_other_brokers") for entry in measured]
+    return {
+        "harmful_limits_stopped": sum(entry["result"] == PASSED for entry in entries),
+        "limit_outage_s": None if None in spans else max(filter(None, spans), default=None),
+        "other_broker_outages": None if None in elsewhere or not elsewhere else sum(elsewhere),
+    }
 
 
 def _read_outages(entry: Entry) -> list[Outage]:
@@ -93,8 +122,7 @@ class Results:
                 summary = {key: value for key, value in previous.items() if key not in {"timeline", "earlier_runs"}}
                 entry["earlier_runs"] = [*previous.get("earlier_runs", ()), summary]
             cases[case.name] = entry
-            order = [one.name for one in (*BAD_CHANGES, SICK_LEADER, *HARMLESS, *FURTHER_CHANGES)]
-            cases = {name: cases[name] for name in order if name in cases}
+            cases = {name: cases[name] for name in CASES if name in cases}
             about = {"versions": versions(), "machine": {"cores": os.cpu_count()}}
             keep(self._file, {"figures": compute_figures(cases), **about, "cases": cases})
 

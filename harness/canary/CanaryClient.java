@@ -131,7 +131,8 @@ public class CanaryClient {
         String key = keys[(int) (number++ % keys.length)];
         byte[] value = Arrays.copyOf(id.getBytes(StandardCharsets.UTF_8), (int) readNumber("size"));
         byte[] keyBytes = key.isEmpty() ? null : key.getBytes(StandardCharsets.UTF_8);
-        return new ProducerRecord<>(TASK.getProperty("topic"), keyBytes, value);
+        Long timestamp = System.currentTimeMillis() - (long) (1000 * readNumber("age"));
+        return new ProducerRecord<>(TASK.getProperty("topic"), null, timestamp, keyBytes, value);
     }
 
     private void reportError(Exception error) {

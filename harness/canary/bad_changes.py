@@ -4,15 +4,22 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from harness.canary.case import GROUPS_TOPIC, TRANSACTIONS_TOPIC, Case, make_harmless_change, set_sick_leader_policy
+from harness.canary.case import (
+    GROUPS_TOPIC,
+    TRANSACTIONS_TOPIC,
+    Case,
+    make_harmless_change,
+    read_harmless_setting,
+    set_sick_leader_policy,
+)
 from harness.canary.clients import Task, name_for_each_coordinator
 from harness.canary.faults import reject_followers
 from harness.canary.trial import PROGRESS_DEADLINE_SECONDS, SluiceFailedError, Trial
 from harness.scenarios import objects
 from harness.scenarios.kubectl import Body
 
-_LARGE_RECORD: Final = 30_000
-_REQUEST_LIMIT: Final = ("socket.request.max.bytes", "20000")
+LARGE_RECORD: Final = 30_000
+REQUEST_LIMIT: Final = ("socket.request.max.bytes", "20000")
 _TLS_1_3_ONLY: Final = "-Djdk.tls.server.cipherSuites=TLS_AES_256_GCM_SHA384,TLS_AES_128_GCM_SHA256"
 _JOB_SECONDS: Final = 15
 """The lifetime of clients in the cases whose setting Kafka checks only when a client starts."""
@@ -39,11 +46,16 @@ def apply_bad_change(
     try:
         if harm is not None:
             harm(trial)
-        _expect_stop(trial, pause_is_enough=pause_is_enough)
+        expect_rollback(trial, pause_is_enough=pause_is_enough)
     finally:
         trial.keep_upgrade_status()
         if not trial.list_outages():
             trial.findings.not_measured = "no client was refused"
+    restore_spec(trial, undo)
+
+
+def restore_spec(trial: Trial, undo: Body) -> None:
+    """Undo a change that was stopped at the canary, and wait until the cluster and its clients work again."""
     trial.cluster.patch(undo)
     trial.note("the previous spec is restored")
     trial.expect(lambda: trial.is_ready() and trial.is_balanced(trial.topic), "the cluster is ready again")
@@ -64,7 +76,9 @@ def apply_bad_jvm_option(trial: Trial, option: str) -> None:
     apply_bad_change(trial, {"nodePools": [changed]}, {"nodePools": [pool]}, option)
 
 
-def _expect_stop(trial: Trial, *, pause_is_enough: bool) -> None:
+def expect_rollback(trial: Trial, *, pause_is_enough: bool = False) -> None:
+    """Wait until the canary has been rolled back, or with ``pause_is_enough``, until a pause has proved to last."""
+
     def is_decided() -> bool:
         _check_one_broker_changed(trial)
         return trial.is_rolled_back()
@@ -97,18 +111,18 @@ def check_coordinators(trial: Trial, topic: str) -> None:
 
 
 def _limit_requests_of_keyed_producer(trial: Trial) -> None:
-    trial.start(Task("librdkafka", "produce", ("shop",), trial.topic, size=_LARGE_RECORD))
-    apply_bad_setting(trial, *_REQUEST_LIMIT)
+    trial.start(Task("librdkafka", "produce", ("shop",), trial.topic, size=LARGE_RECORD))
+    apply_bad_setting(trial, *REQUEST_LIMIT)
 
 
 def _limit_requests_of_synchronous_producer(trial: Trial) -> None:
-    trial.start(Task("Java", "produce synchronously", ("shop",), trial.topic, size=_LARGE_RECORD))
-    apply_bad_setting(trial, *_REQUEST_LIMIT)
+    trial.start(Task("Java", "produce synchronously", ("shop",), trial.topic, size=LARGE_RECORD))
+    apply_bad_setting(trial, *REQUEST_LIMIT)
 
 
 def _limit_requests_of_keyless_producer(trial: Trial) -> None:
-    trial.start(Task("Java", "produce", ("shop",), trial.topic, keys=(), size=_LARGE_RECORD))
-    apply_bad_setting(trial, *_REQUEST_LIMIT)
+    trial.start(Task("Java", "produce", ("shop",), trial.topic, keys=(), size=LARGE_RECORD))
+    apply_bad_setting(trial, *REQUEST_LIMIT)
 
 
 def _disable_tls_1_2(trial: Trial) -> None:
@@ -141,9 +155,9 @@ def _lower_transaction_timeout(trial: Trial) -> None:
 
 
 def _limit_requests_on_shared_topic(trial: Trial) -> None:
-    large = Task("librdkafka", "produce", ("shop",), trial.topic, size=_LARGE_RECORD)
+    large = Task("librdkafka", "produce", ("shop",), trial.topic, size=LARGE_RECORD)
     trial.start(large, Task("Java", "produce", ("till",), trial.topic))
-    apply_bad_setting(trial, *_REQUEST_LIMIT, pause_is_enough=True)
+    apply_bad_setting(trial, *REQUEST_LIMIT, pause_is_enough=True)
 
 
 def _make_sick(trial: Trial, broker: int) -> None:
@@ -162,8 +176,7 @@ def _make_canary_sick(trial: Trial) -> None:
         trial.check_soaking()
 
     _start_both_producers(trial)
-    undo = {"config": {"queued.max.requests": trial.observer.body["spec"]["config"].get("queued.max.requests")}}
-    apply_bad_change(trial, make_harmless_change(), undo, "queued.max.requests", harm=harm)
+    apply_bad_change(trial, make_harmless_change(), read_harmless_setting(trial), "queued.max.requests", harm=harm)
 
 
 def _make_leader_sick_for_good(trial: Trial) -> None:

@@ -39,6 +39,7 @@ class Task:
         work: only Java produces synchronously or in transactions.
         keys: the records' keys, which are used in turn. Only Java can produce without keys.
         size: the bytes of each record.
+        age: the seconds by which the records' timestamps are in the past, only for Java.
         burst: the records between two pauses, only for librdkafka.
         pause: the seconds between two records, bursts or offset commits.
         lifetime: the seconds after which a client is closed and a new one starts.
@@ -52,6 +53,7 @@ class Task:
     topic: str
     keys: tuple[str, ...] = KEYS
     size: int = 100
+    age: float = 0
     burst: int = 1
     pause: float = 1 / 6
     lifetime: float = 86_400

@@ -3,15 +3,12 @@
 In all of them, Sluice is allowed to stop a sick leader.
 """
 
-import socket
-import threading
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
-from confluent_kafka.admin import AdminClient
-
-from harness.canary.case import GROUPS_TOPIC, Case, make_harmless_change, set_sick_leader_policy
+from harness.canary.case import GROUPS_TOPIC, Case, make_harmless_change, set_sick_leader_policy, start_health_checks
 from harness.canary.clients import KEYS, Client, Task, name_for_each_coordinator
 from harness.canary.faults import limit_cpu
 from harness.canary.trial import NAME, SluiceFailedError, Trial
@@ -55,15 +52,16 @@ def _upgrade(
 
 def _upgrade_harmlessly(trial: Trial, in_soak: Callable[[int], None] | None = None) -> None:
     """Apply a setting that affects no client. ``in_soak`` is called with the canary's id."""
-
-    def step() -> None:
-        if in_soak is not None:
-            canary = trial.wait_until_canary_leads()
-            trial.observe(_INTO_SOAK_SECONDS)
-            in_soak(canary)
-            trial.check_soaking()
-
+    step = partial(act_in_soak, trial, in_soak) if in_soak else None
     _upgrade(trial, make_harmless_change(), "queued.max.requests", step)
+
+
+def act_in_soak(trial: Trial, act: Callable[[int], None]) -> None:
+    """Call ``act`` with the canary's id, early in the canary's soak."""
+    canary = trial.wait_until_canary_leads()
+    trial.observe(_INTO_SOAK_SECONDS)
+    act(canary)
+    trial.check_soaking()
 
 
 def _expect_recovery(trial: Trial) -> None:
@@ -78,11 +76,12 @@ def _check_stops(trial: Trial) -> None:
         raise SluiceFailedError("a broker was stopped without a request")
 
 
-def _start_producer(trial: Trial) -> Client:
+def start_producer(trial: Trial) -> Client:
+    """Start a producer that writes to all partitions of the case's topic."""
     return trial.start(Task("librdkafka", "produce", ("shop",), trial.topic))[0]
 
 
-def _start_groups(trial: Trial) -> dict[int, Client]:
+def start_groups(trial: Trial) -> dict[int, Client]:
     """Start a consumer group on each broker, and return the consumers by the ids of their coordinators."""
     groups = name_for_each_coordinator(trial.topic)
     consumers = trial.start(*(Task("librdkafka", "consume", (group,), trial.topic, pause=1) for group in groups))
@@ -93,20 +92,24 @@ def _start_groups(trial: Trial) -> dict[int, Client]:
 def _end_batch_job(trial: Trial) -> None:
     (job,) = trial.start(Task("Java", "produce", ("import",), trial.topic))
 
-    def end_job(_: int) -> None:
+    def end_job() -> None:
+        trial.expect(lambda: len(trial.list_changed_pods()) > 1 or trial.is_rolled_back(), "the canary passes")
         job.stop()
         trial.note("the batch job has ended")
 
-    _upgrade_harmlessly(trial, end_job)
+    with_step = {"upgrade": {"canary": {"steps": [{"count": 1, "soakSeconds": 60}]}}}
+    _upgrade(trial, make_harmless_change() | with_step, "queued.max.requests", end_job)
+    trial.cluster.patch({"upgrade": {"canary": None}})
 
 
 def _kill_consumer(trial: Trial) -> None:
-    _start_producer(trial)
-    consumers = _start_groups(trial)
+    start_producer(trial)
+    consumers = start_groups(trial)
 
     def kill(canary: int) -> None:
         consumers[canary].kill()
         trial.note(f"the consumer of the group {consumers[canary].task.names[0]} is killed")
+        trial.launch(consumers[canary].task)
 
     _upgrade_harmlessly(trial, kill)
 
@@ -154,32 +157,12 @@ def _remove_listeners(trial: Trial) -> None:
     _upgrade(trial, without(_LISTENER_IN_USE), "a listener with a client is removed", accept, pauses=True)
 
 
-def _start_health_checks(trial: Trial) -> None:
-    """Open and close a TCP connection to each broker every second, as a load balancer does."""
-    brokers = AdminClient(trial.cluster.client()).list_topics(timeout=30).brokers.values()
-    stopped = threading.Event()
-    trial.findings.facts["health_checks"] = 0
-
-    def check() -> None:
-        while not stopped.wait(1):
-            for broker in brokers:
-                with socket.socket() as connection:
-                    connection.settimeout(1)
-                    trial.findings.facts["health_checks"] += connection.connect_ex((broker.host, broker.port)) == 0
-
-    thread = threading.Thread(target=check, daemon=True)
-    thread.start()
-    trial.cleanup.callback(thread.join)
-    trial.cleanup.callback(stopped.set)
-    trial.arrange(lambda: trial.findings.facts["health_checks"], "a health check succeeds")
-
-
 def _make_noise(trial: Trial) -> None:
-    _start_producer(trial)
+    start_producer(trial)
     wrong = Task("librdkafka", "produce", ("intern",), trial.topic, user="intern", listener="password")
     trial.start(replace(wrong, settings={"sasl.password": "wrong"}), works=False)
     trial.start(Task("librdkafka", "produce", ("script",), trial.topic, pause=1, lifetime=0.5), steady=False)
-    _start_health_checks(trial)
+    start_health_checks(trial)
     _upgrade_harmlessly(trial)
 
 
@@ -187,8 +170,8 @@ def _delete_topic_and_rebalance(trial: Trial) -> None:
     doomed = f"{trial.topic}-old"
     trial.create_topic(doomed)
     trial.start(Task("Java", "produce", ("forgotten",), doomed), steady=False)
-    _start_producer(trial)
-    consumers = _start_groups(trial)
+    start_producer(trial)
+    consumers = start_groups(trial)
 
     def disturb(canary: int) -> None:
         trial.delete_topic(doomed)
@@ -230,8 +213,8 @@ def _freeze_and_starve(trial: Trial) -> None:
 
 
 HARMLESS: Final = (
-    Case("harmless-1", "A batch job ends during the soak", _end_batch_job),
-    Case("harmless-2", "A consumer that the canary coordinates is killed during the soak", _kill_consumer),
+    Case("harmless-1", "A batch job ends before the second soak", _end_batch_job, minutes=6),
+    Case("harmless-2", "A consumer that the canary coordinates is killed and replaced during the soak", _kill_consumer),
     Case("harmless-3", "The cluster is idle", _upgrade_harmlessly, minutes=3),
     Case("harmless-4", "Bursts arrive every 40 seconds, with 90 % of the keys on the canary", _send_skewed_bursts),
     Case(

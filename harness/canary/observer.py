@@ -57,7 +57,7 @@ class Observer:
 
     @property
     def upgrade(self) -> Body:
-        """The status of the latest upgrade. It is empty until a new upgrade has started."""
+        """The status of the latest upgrade or trial of limits. It is empty until a new one has started."""
         upgrade = _read_upgrade(self.body)
         return {} if upgrade.get("startedAt") == self._earlier_upgrade else upgrade
 
@@ -112,5 +112,5 @@ class Observer:
 
 
 def _read_upgrade(body: Body) -> Body:
-    upgrade: Body = body["status"].get("upgrade") or {}
-    return upgrade
+    both: list[Body] = [body["status"].get(name) or {} for name in ("upgrade", "settingsTrial")]
+    return max(both, key=lambda one: str(one.get("startedAt", "")))

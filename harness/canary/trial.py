@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
 
 from harness.canary.clients import PARTITIONS, Client, Task
 from harness.canary.observer import Observer
@@ -23,13 +23,10 @@ from harness.waiting import PATIENCE
 
 NAME: Final = "demo"
 PROGRESS_DEADLINE_SECONDS: Final = 120
-UPGRADE: Final = {
-    "progressDeadlineSeconds": PROGRESS_DEADLINE_SECONDS,
-    "soakSeconds": 5,
-    # All nodes share the cores of one computer, so a broker that has just started can be much slower than the others.
-    "analysis": {"maxLatencyPercent": 1000},
-}
+UPGRADE: Final = {"progressDeadlineSeconds": PROGRESS_DEADLINE_SECONDS, "soakSeconds": 5}
 """The canary's soak has its default."""
+_LENIENT: Final = {"analysis": {"maxLatencyPercent": 1000}}
+"""On a busy computer, a broker that has just started can be much slower than the others."""
 _CONFIG: Final = {
     **objects.CALM,
     "offsets.topic.num.partitions": str(PARTITIONS),
@@ -43,9 +40,12 @@ class SluiceFailedError(Exception):
     """Sluice didn't do what the case requires. Any other exception means that the case wasn't measured."""
 
 
-def create_cluster(space: Kubectl, host: str, listeners: Sequence[str] = ()) -> KafkaCluster:
+def create_cluster(
+    space: Kubectl, host: str, listeners: Sequence[str] = (), *, is_lenient: bool = True
+) -> KafkaCluster:
     """Create three small nodes and their Users. ``listeners`` are the names of further NodePort listeners."""
-    body = objects.cluster(NAME, host=host, nodes=3, config=_CONFIG, upgrade=UPGRADE)
+    upgrade = {**UPGRADE, **_LENIENT} if is_lenient else UPGRADE
+    body = objects.cluster(NAME, host=host, nodes=3, config=_CONFIG, upgrade=upgrade)
     for port, name in enumerate(listeners, start=9100):
         body["spec"]["listeners"].append({"name": name, "port": port, "type": "NodePort", "advertisedHost": host})
     reference = {"name": NAME}
@@ -68,7 +68,7 @@ class Findings:
         asked_stops: the number of broker restarts that the case's changes need.
         outages: only for clients that write steadily.
         facts: measurements that only this case has.
-        upgrades: ``status.upgrade`` at the end of each of the case's upgrades.
+        upgrades: the status at the end of each of the case's upgrades and trials of limits.
         timeline: the case's steps, the stops of pods, and Sluice's conditions and Events.
     """
 
@@ -203,22 +203,29 @@ class Trial:
             return []
         return [partitions[number] for number in sorted(partitions)]
 
+    def read_setting(self, key: str) -> set[str]:
+        """The values that the brokers use for a setting."""
+        brokers = [ConfigResource(ResourceType.BROKER, str(broker)) for broker in range(3)]
+        return {self._admin.describe_configs([one])[one].result(60)[key].value for one in brokers}
+
     def is_balanced(self, topic: str) -> bool:
         """Whether all replicas of a topic are in sync, and each partition has its preferred leader."""
         partitions = self.list_partitions(topic)
         return bool(partitions) and all(len(one.isrs) == 3 and one.leader == one.replicas[0] for one in partitions)
+
+    def launch(self, task: Task) -> Client:
+        """Start an application, without waiting for it."""
+        client = Client(self.cluster, task, self._folder / f"{len(self._clients)}-{task.names[0]}", self._private)
+        self.cleanup.callback(client.stop)
+        self._clients.append(client)
+        return client
 
     def start(self, *tasks: Task, steady: bool = True, works: bool = True) -> list[Client]:
         """Start applications, and wait until each of their streams is acknowledged.
 
         The outages are measured on ``steady`` applications. One that never ``works`` only has to report an error.
         """
-        clients = []
-        for task in tasks:
-            prefix = self._folder / f"{len(self._clients)}-{task.names[0]}"
-            clients.append(client := Client(self.cluster, task, prefix, self._private))
-            self.cleanup.callback(client.stop)
-            self._clients.append(client)
+        clients = [self.launch(task) for task in tasks]
         if works:
             self.arrange(lambda: all(_works_since(client, 0) for client in clients), "the clients work")
         else:
@@ -234,7 +241,7 @@ class Trial:
         self.expect(lambda: all(_works_since(one, now) for one in clients), "all clients write again", 150)
 
     def change(self, spec: Body, description: str) -> None:
-        """Apply a change that restarts the brokers."""
+        """Apply a change that Sluice tries on one broker first."""
         self.observer.expect_new_upgrade()
         self._stops_before_change = len(self.observer.stops)
         self.cluster.patch(spec)
@@ -285,7 +292,7 @@ class Trial:
 
     def keep_upgrade_status(self) -> None:
         """Store Sluice's conclusions about the latest change in the findings."""
-        kept = ("phase", "what", "evidence", "clients", "clientsFailingSince")
+        kept = ("phase", "what", "values", "broker", "evidence", "clients", "clientsFailingSince")
         upgrade = self.observer.upgrade
         self.findings.upgrades.append({key: upgrade[key] for key in kept if key in upgrade})
 
@@ -307,11 +314,12 @@ class Trial:
         entries += [(at, f"Event {reason}: {message}") for at, reason, message in observer.events]
         findings.timeline = [f"{at - start:.0f} s: {text}" for at, text in sorted(entries) if at >= start]
 
-    def list_outages(self) -> list[Outage]:
+    def list_outages(self, without_partition: int | None = None) -> list[Outage]:
         """The outages of the running steady clients since the change or fault, in seconds since 1970."""
         now = time.time()
         logs = [client.read_log() for client in self._steady if not client.is_stopped]
-        outages = find_outages((times for log in logs for times in log.successes.values()), now)
+        streams = [stream for log in logs for stream in log.successes.items()]
+        outages = find_outages((times for name, times in streams if not name.endswith(f"/{without_partition}")), now)
         return [outage for outage in outages if outage.end is None or outage.end > (self._start or now)]
 
 

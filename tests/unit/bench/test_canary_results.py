@@ -75,6 +75,35 @@ def test_rollbacks_and_unasked_stops_count_as_false_rollbacks() -> None:
     assert compute_figures(cases) == {"false_rollbacks": 3, "harmless_cases_passed": 1, "cases_not_measured": 1}
 
 
+def test_a_client_that_stops_for_good_is_reported_apart_from_the_false_rollbacks() -> None:
+    cases = {"stopped-1": make_entry(paused=True, rolled_back=True), "limit-6": make_entry(stops=["a"], asked_stops=1)}
+    figures = compute_figures(cases)
+    assert (figures["stopped_client_rollbacks"], figures["false_rollbacks"]) == (1, 0)
+
+
+def test_a_harmless_limit_that_is_rolled_back_is_a_false_rollback() -> None:
+    assert compute_figures({"limit-4": make_entry(rolled_back=True, problems=["rolled back"])})["false_rollbacks"] == 1
+
+
+def test_the_figures_of_harmful_limits_include_the_cases_that_failed() -> None:
+    cases = {
+        "limit-1": make_rollback(70, facts={"outages_on_other_brokers": 0}),
+        "limit-2": make_rollback(130, facts={"outages_on_other_brokers": 2}, problems=["the outage lasted 130 s"]),
+    }
+    figures = compute_figures(cases)
+    assert figures["harmful_limits_stopped"] == 1
+    assert figures["limit_outage_s"] == 130
+    assert figures["other_broker_outages"] == 2
+
+
+def test_a_limit_that_reached_all_brokers_is_not_left_out_of_the_outages() -> None:
+    cases = {
+        "limit-1": make_rollback(70, facts={"outages_on_other_brokers": 0}),
+        "limit-2": make_entry(outages=[Outage(70, None)], problems=["the limit reached all brokers"]),
+    }
+    assert compute_figures(cases).keys().isdisjoint({"limit_outage_s", "other_broker_outages"})
+
+
 def test_a_sick_leaders_relapse_is_a_separate_figure() -> None:
     figures = compute_figures({"bad-10": make_entry(outages=[Outage(0, 160), Outage(220, 270)])})
     assert (figures["sick_leader_outage_s"], figures["sick_leader_relapse_s"]) == (160, 50)

@@ -100,7 +100,7 @@ def describe_recent_settings(changed: Mapping[str, str], now: datetime) -> list[
     recent = [f"{name} ({at})" for at, name in latest_first if now - datetime.fromisoformat(at) <= _RECENTLY]
     if not recent:
         return []
-    return [f"these settings changed recently without a canary, and a rollback doesn't undo them: {join_some(recent)}"]
+    return [f"these settings changed recently, and a rollback doesn't undo them: {join_some(recent)}"]
 
 
 def _describe_pass(
