@@ -174,6 +174,16 @@ def test_a_silent_canary_continues_when_the_records_come_back(fleet, clients):
     fleet.play(UpgradePhase.COMPLETE)
 
 
+def test_the_retry_after_a_job_has_ended_no_longer_expects_its_records(fleet, clients):
+    clients.stop(ends("orders"), restart_canary(fleet))
+    fleet.play(UpgradePhase.ROLLED_BACK)
+
+    fleet.retry = "again"
+
+    fleet.play(UpgradePhase.COMPLETE)
+    assert fleet.record.clients.startswith("no client with steady traffic")
+
+
 def test_a_group_that_rebalances_at_the_end_of_the_soak_only_delays_the_verdict(fleet, clients):
     changed = restart_canary(fleet)
     clients.stop(commits("billing", "orders"), changed + 35, until=changed + 85)
