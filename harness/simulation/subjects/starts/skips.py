@@ -54,9 +54,12 @@ class Skips(Subject):
         simulation.kafka.join(name, name, _MEMBER)
         simulation.annotate(attempt.key, {"sluice.dev/undo": "by mistake"})
         simulation.wait(3)
+        since = simulation.now
         simulation.annotate(attempt.key, {"sluice.dev/cancel": "now"})
         simulation.kafka.leave(name)
-        is_told = simulation.records.wait_until(lambda: "its undo was cancelled" in attempt.message)
+        is_told = simulation.records.wait_until(
+            lambda: any(one.reason == "Cancelled" for one in simulation.find_notices(attempt.key, since))
+        )
         if not is_told or simulation.records.get_offsets(name) != expected:
             simulation.violate("an undo that was cancelled while it waited moves nothing", attempt.message)
 

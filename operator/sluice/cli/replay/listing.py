@@ -4,12 +4,12 @@ from typing import Any, Final
 
 from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.body import Body, status_of
-from sluice.api.objects import InvalidSpecError, clusters_of, key_of, parse_spec, ready_condition
-from sluice.api.reasons import Reason
-from sluice.api.replay_phase import ENDED, UNDO_WAITING, ReplayPhase
+from sluice.api.objects import InvalidSpecError, clusters_of, key_of, parse, parse_spec, ready_condition
+from sluice.api.replay_phase import ReplayPhase
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
 from sluice.cli.printing import format_output, format_table, print_note
+from sluice.cli.replay.watch import name_phase
 from sluice.kube.client import Kube
 from sluice.plan.text import join_some
 
@@ -32,10 +32,7 @@ async def run_list_replays(kube: Kube, everywhere: bool, output: str | None, nam
         print(format_output(rows, output))
         return 0
     if rows:
-        cells = (
-            _list_cells(row, _count_dismissed(body), with_namespace=everywhere)
-            for row, body in zip(rows, bodies, strict=True)
-        )
+        cells = (_list_cells(row, body, with_namespace=everywhere) for row, body in zip(rows, bodies, strict=True))
         print(format_table(_HEADINGS, cells))
     elif everywhere:
         print_note("no replays in any namespace")
@@ -91,15 +88,16 @@ def _count_dismissed(body: Body) -> int | None:
     return offsets
 
 
-def _list_cells(row: dict[str, Any], dismissed: int | None, *, with_namespace: bool) -> tuple[str | None, ...]:
+def _list_cells(row: dict[str, Any], body: Body, *, with_namespace: bool) -> tuple[str | None, ...]:
     name = f"{row['namespace']}/{row['name']}" if with_namespace else row["name"]
     mode = f"{row['mode']} (dry run)" if row["dryRun"] else row["mode"]
     source = f"group {row['group']}" if row["group"] else _join_topics(row["sources"])
-    phase = UNDO_WAITING if row["phase"] in ENDED and row["reason"] == Reason.GROUP_ACTIVE else row["phase"]
+    is_rewind = row["mode"] == Mode.REWIND and row["group"]  # it has no group if this version can't read it
+    phase = name_phase(parse(body, to_act=False)) if is_rewind else row["phase"]
     if row["percent"] not in (None, 100):
         phase += f" ({row['percent']}%)"
     records = "-" if row["records"] is None else f"{row['records']:,}"
-    if dismissed is not None:
+    if (dismissed := _count_dismissed(body)) is not None:
         records = f"at most {dismissed:,}" if dismissed else "0"
     return name, row["created"], mode, source, _join_topics(row["targets"]), phase, records, row["requestedBy"]
 

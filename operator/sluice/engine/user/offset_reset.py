@@ -48,7 +48,9 @@ class OffsetReset:
 
     def reads_from_start(self, cluster: Cluster, user: User) -> bool:
         """Whether the User's Secret sets ``auto.offset.reset=earliest``."""
-        acls = [acl.manifest() for acl in user.spec.acls] if self._exemptions else []
+        if not self._exemptions:
+            return True
+        acls = [acl.manifest() for acl in user.spec.acls]
         siblings = {key_of(body) for body in find_sibling_clusters(self._context, cluster)}
         return not any(
             one.applies_to(acls)

@@ -29,7 +29,7 @@ AMOUNT = {"value": {"cel": "value.amount > 100"}}
 WHOLE = SourcePartition(earliest=0, stable=1000, latest=1000)
 
 
-def continued(
+def plan_continuation(
     range_: Mapping[str, Any], then: SourcePartition, now: SourcePartition, stored: Sequence[ReplayWarning] = ()
 ) -> ReplayPlan:
     """The plan of what is left after 200 offsets, once invalid records are excluded."""
@@ -53,7 +53,7 @@ def continued(
 
 
 def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now() -> None:
-    found = continued(
+    found = plan_continuation(
         {"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), replace(WHOLE, stable=1200, latest=1200)
     )
     assert found.partitions[0].end == 500
@@ -61,12 +61,12 @@ def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now() -> 
 
 
 def test_a_transaction_that_is_open_behind_the_range_is_none_of_its_business() -> None:
-    assert describe_curtailed_range(continued({}, WHOLE, replace(WHOLE, latest=1100))) is None
+    assert describe_curtailed_range(plan_continuation({}, WHOLE, replace(WHOLE, latest=1100))) is None
 
 
 def test_a_range_that_would_be_empty_now_is_not_called_so() -> None:
     then = replace(WHOLE, from_time=100)
-    found = continued({"from": {"ago": "1h"}}, then, replace(then, from_time=None))
+    found = plan_continuation({"from": {"ago": "1h"}}, then, replace(then, from_time=None))
     assert describe_empty_topics(found) is None
 
 
@@ -78,7 +78,7 @@ def test_warnings_about_the_target_are_of_now() -> None:
     "code", [WarningCode.START_DELETED, WarningCode.END_NOT_REACHED, WarningCode.OTHER_TOPIC_UNREAD]
 )
 def test_a_risk_that_an_earlier_release_saw_in_a_harmless_range_is_only_reported(code: WarningCode) -> None:
-    found = continued({}, WHOLE, WHOLE, [ReplayWarning(code, "a sentence of 0.6.0")])
+    found = plan_continuation({}, WHOLE, WHOLE, [ReplayWarning(code, "a sentence of 0.6.0")])
 
     assert code not in codes_of(found)
     assert describe_curtailed_range(found) is not None
@@ -87,6 +87,6 @@ def test_a_risk_that_an_earlier_release_saw_in_a_harmless_range_is_only_reported
 def test_a_risk_that_the_range_still_has_remains_one() -> None:
     trimmed = replace(WHOLE, earliest=100)
 
-    found = continued({"from": {"offset": 5}}, trimmed, trimmed)
+    found = plan_continuation({"from": {"offset": 5}}, trimmed, trimmed)
 
     assert WarningCode.START_DELETED in codes_of(found)
