@@ -91,7 +91,7 @@ class ClusterRefusesNamespaceError(WaitingError):
         super().__init__(
             Reason.CLUSTER_REFUSES_NAMESPACE,
             f"MessagingCluster {namespace}/{name} doesn't allow objects from namespace {asking}: its owner must add "
-            f"{asking} to spec.allowedNamespaces",
+            f"{asking} to spec.allowedNamespaces and spec.tenants",
             retry_after=60.0,
         )
 

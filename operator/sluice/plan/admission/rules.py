@@ -212,7 +212,7 @@ def _check_namespace(body: Body, spec: Model, view: ClusterView) -> Iterator[str
         if cluster_key(reference, namespace) == cluster.key and not allows_namespace(cluster, namespace):
             yield (
                 f"{cluster.key} doesn't allow objects from namespace {namespace}: its owner must add {namespace} "
-                "to spec.allowedNamespaces"
+                "to spec.allowedNamespaces and spec.tenants"
             )
 
 
