@@ -164,7 +164,7 @@ class Metrics:
         )
         self.dead_letters_last_hour = gauge(
             "sluice_consumer_group_dead_letters_last_hour",
-            "Dead letters that arrived in the last hour and are still waiting to be redriven.",
+            "Offsets of the dead letters that arrived in the last hour and are still waiting to be redriven.",
             [*_OF_GROUP, "topic"],
         )
         self.topic_sampled = bulk_gauge(
@@ -180,7 +180,7 @@ class Metrics:
         )
         self.follower_lag = gauge(
             "sluice_replication_lag_records",
-            "Largest lag, in records, of a broker's follower replicas of a topic. On each broker, only the 100 "
+            "Largest lag, in offsets, of a broker's follower replicas of a topic. On each broker, only the 100 "
             "topics with the most lag have a series, and topics without lag have none.",
             ["namespace", "cluster", "broker", "topic"],
         )

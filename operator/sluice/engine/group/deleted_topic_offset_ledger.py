@@ -42,11 +42,7 @@ class SavedOffsets:
         return {saved.group: saved for saved in snapshots if saved.topic_ids == {spec.topic_name: spec.topic_id}}
 
     async def restore(self, window: DeletedTopic, snapshot: Snapshot) -> list[str]:
-        """Commit a snapshot's offsets that its group lacks. Returns a sentence if Kafka refuses them.
-
-        Raises:
-            UserError: they may be outdated, and the topic forbids repeats.
-        """
+        """Commit the offsets that a group lacks, or return why Kafka refuses. Raises as `require_decision`."""
         try:
             # By name: the group may have committed since, or Kafka may have left it out for lack of a permission.
             present = (await self._admin.each_group_offsets({snapshot.group: None})).all()[snapshot.group]

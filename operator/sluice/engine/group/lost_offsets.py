@@ -313,14 +313,8 @@ class OffsetProtection:
     async def _restore_and_report(
         self, scan: UnstartedGroups, loss: _SavedLoss, finding: OffsetFinding
     ) -> OffsetFinding:
-        """Try to commit the lost offsets again, publish a notice of the result, and return ``finding`` with it.
-
-        Raises:
-            UserError: some may be outdated, and their topic forbids repeats. The others are restored first.
-        """
-        group = loss.group
-        snapshot = loss.snapshot
-
+        """Commit the lost offsets that need no decision, report the result, and return ``finding`` with it."""
+        group, snapshot = loss.group, loss.snapshot
         undecided = []
         if _can_commit(scan, group):
             uncertain = list_uncertain(loss.positions, self.get_seen(group, scan.cluster_id), loss.noticed_at)
@@ -392,9 +386,7 @@ class OffsetProtection:
 
 def _describe_restore(scan: UnstartedGroups, loss: _SavedLoss, restored: Positions) -> tuple[str, Notice]:
     """The message and the notice for restored offsets."""
-    name = group_id(loss.group)
-    snapshot = loss.snapshot
-    now = loss.noticed_at
+    name, snapshot, now = group_id(loss.group), loss.snapshot, loss.noticed_at
     # Offsets in topics that Kafka refuses to describe can't be restored.
     undescribed = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
     message = lost_offsets.describe_restored_offsets(snapshot, restored, undescribed, loss.unsaved_topics, now)

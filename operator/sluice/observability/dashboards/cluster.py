@@ -169,7 +169,7 @@ _BROKERS: Final = (
     ),
     _by_broker(
         "Replication lag",
-        "Largest lag of any follower replica on each broker, in records. If a broker's line remains high, it can't "
+        "Largest lag of any follower replica on each broker, in offsets. If a broker's line remains high, it can't "
         "keep up.",
         # A broker without lag has no series. Its disk is measured at the same time, and shows that it has answered.
         f"max by (broker) (sluice_replication_lag_records{{{OF_CLUSTER}}})"

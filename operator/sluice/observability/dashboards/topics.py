@@ -102,7 +102,7 @@ DASHBOARD: Final = Dashboard(
                     width=12,
                 ),
                 Panel(
-                    title="Lag in records",
+                    title="Lag in offsets",
                     description="Records that the group hasn't consumed yet. If this number keeps growing, the group "
                     "needs more consumers, or faster ones.",
                     queries=(PanelQuery(f"sum by (group, topic) {_RECORDS}", "{{group}}: {{topic}}"),),

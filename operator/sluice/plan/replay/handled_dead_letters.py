@@ -60,9 +60,8 @@ def _find_handled(plan: ReplayPlan, part: PartitionRange, position: RedrivePosit
 
 def read_handled(plan: ReplayPlan, filtered: int, handled: RangesByPartition, part: PartitionRange) -> OffsetRanges:
     """A partition's ``handled`` offsets. Earlier releases recorded none if a Redrive had selected its whole range."""
-    if part.partition in handled:
-        return handled[part.partition]
-    return NO_OFFSETS if is_selective(plan, filtered, part) else OffsetRanges.between(part.start, part.end)
+    unrecorded = NO_OFFSETS if is_selective(plan, filtered, part) else OffsetRanges.between(part.start, part.end)
+    return handled.get(part.partition, unrecorded)
 
 
 def list_unrecorded(plan: ReplayPlan, filtered: int, handled: RangesByPartition) -> list[int]:

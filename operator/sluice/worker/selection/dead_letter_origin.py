@@ -21,6 +21,7 @@ _LONG_BYTES: Final = 8
 _LARGEST_PARTITION: Final = 2**31 - 1
 _SPRING_GROUP: Final = "kafka_dlt-original-consumer-group"
 _RETRY_TIME: Final = "delayed-retry-original-timestamp"
+_Headers = Sequence[tuple[bytes, bytes | None]]
 
 
 class RecordOrigin(NamedTuple):
@@ -39,9 +40,7 @@ class LetterFailure(NamedTuple):
     group: str | None = None
 
 
-def find_failure(
-    format_: DeadLetterFormat, headers: Sequence[tuple[bytes, bytes | None]], listed: Collection[str] = ()
-) -> LetterFailure:
+def find_failure(format_: DeadLetterFormat, headers: _Headers, listed: Collection[str] = ()) -> LetterFailure:
     """The failure that the names and values of a record's headers describe. ``listed``: as in `choose_failure`."""
     if format_ in (DeadLetterFormat.STREAMS, DeadLetterFormat.SLUICE):
         headers = list(dict(headers).items())
@@ -67,10 +66,7 @@ def find_failure(
 
 
 def find_failure_and_owner(
-    own: DeadLetterFormat | None,
-    headers: Sequence[tuple[bytes, bytes | None]],
-    sharing: SharingGroups,
-    listed: Collection[str],
+    own: DeadLetterFormat | None, headers: _Headers, sharing: SharingGroups, listed: Collection[str]
 ) -> tuple[LetterFailure, LetterOwner]:
     """The failure and the owner of a dead letter, in a topic whose groups may use other formats than the ``own``.
 
@@ -94,9 +90,8 @@ def read_letter_failure(
 ) -> LetterFailure:
     """As `find_failure`, from the places of a record's headers in ``data``. It copies no stack traces."""
     wanted = _WANTED[format_]
-    return find_failure(
-        format_, [(h.name, None if h.null else data[h.begin : h.end]) for h in headers if h.name in wanted], listed
-    )
+    values = [(h.name, None if h.null else data[h.begin : h.end]) for h in headers if h.name in wanted]
+    return find_failure(format_, values, listed)
 
 
 def read_origin(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> RecordOrigin | None:
