@@ -145,8 +145,6 @@ class UserAcls(Subject):
         """``shop`` becomes a tenant with two prefixes that also reads ``public.``, and ``billing`` has all names."""
         simulation, cluster = self.simulation, self.simulation.cluster
         cluster.death, key = death, cluster.name_user(namespace, "shop." if namespace == "shop" else "")
-        simulation.edit(CLUSTER, {"tenants": [ALL_NAMES]})
-        cluster.settle()
         cluster.apply_user(key, acls=[{"resource": "Topic", "name": "*", "operations": ["All"]}])
         simulation.expect_ready(key)
         shop = {"namespace": "shop", "prefixes": ["shop.", "sales."], "reads": ["public."]}

@@ -15,10 +15,8 @@ _SECONDS: Final = 2.0
 async def check_sharing(kube: Kube, body: Body, old: Body | None) -> list[str]:
     """Return the refusals. A cluster that is recreated on its volumes is admitted with its old manifest."""
     why = explain_new_sharing(body, old)
-    if why is None:
-        return []
-    if old is not None or "external" in spec_of(body):
-        return [why]
+    if why is None or old is not None or "external" in spec_of(body):
+        return [why] if why else []
     try:
         async with asyncio.timeout(_SECONDS):
             has_existed = await _has_existed(kube, body["metadata"]["namespace"], body["metadata"]["name"])
