@@ -1113,6 +1113,30 @@ webhooks:
   sideEffects: None
   timeoutSeconds: 5
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.7.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+  policyTypes:
+  - Ingress
+  ingress:
+  - ports:
+    - port: 8443
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

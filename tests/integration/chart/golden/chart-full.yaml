@@ -428,6 +428,8 @@ spec:
           value: '8443'
         - name: SLUICE_LOG_LEVEL
           value: DEBUG
+        - name: SLUICE_METRICS_PEERS
+          value: '[{"podSelector":{}}]'
         ports:
         - name: metrics
           containerPort: 8080
@@ -1024,9 +1026,9 @@ spec:
   - Ingress
   ingress:
   - ports:
-    - port: webhook
+    - port: 8443
   - ports:
-    - port: metrics
+    - port: 8080
     from:
     - podSelector: {}
 ---

@@ -63,7 +63,14 @@ spec:
           protocol: TCP
         - port: 9095
           protocol: TCP
-    - ports:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: sluice-system
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: sluice
+      ports:
         - port: 9404
           protocol: TCP
   podSelector:
@@ -148,7 +155,14 @@ spec:
           protocol: TCP
         - port: 9095
           protocol: TCP
-    - ports:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: sluice-system
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: sluice
+      ports:
         - port: 9404
           protocol: TCP
   podSelector:
