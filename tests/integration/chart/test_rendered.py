@@ -286,7 +286,7 @@ def test_monitors_and_rules_are_created_in_each_namespace_for_a_prometheus_limit
         for rule in g["rules"]
         if "alert" in rule
     ]
-    [everywhere] = of_kind(helm.render({"metrics": metrics}), "PrometheusRule")
+    [everywhere] = of_kind(helm.render(SCRAPED | {"metrics": metrics}), "PrometheusRule")
     assert sorted(names) == sorted(
         rule["alert"] for g in everywhere["spec"]["groups"] for rule in g["rules"] if "alert" in rule
     )

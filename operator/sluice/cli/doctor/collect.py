@@ -133,7 +133,7 @@ class DoctorCollector:
                 page = await fetch_pod_page(self._kube, meta["namespace"], meta["name"], names.METRICS_PORT, target)
                 return sum_metrics(page)
             except ForbiddenError:
-                self.hidden["Pod/portforward"] = FailedRead("create", "Pod/portforward", meta["namespace"])
+                self.hidden["Pod/portforward"] = FailedRead("get", "Pod/portforward", meta["namespace"])
             except KubeError, FetchError:
                 pass
             return {}

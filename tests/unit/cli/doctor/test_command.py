@@ -60,12 +60,12 @@ async def test_without_permissions_it_says_what_it_could_not_see_and_calls_nothi
 def test_missing_crds_are_not_blamed_on_permissions() -> None:
     hidden = {
         "Archive": FailedRead("list", "Archive", None, is_unknown_kind=True),
-        "Pod/portforward": FailedRead("create", "Pod/portforward", "demo"),
+        "Pod/portforward": FailedRead("get", "Pod/portforward", "demo"),
         "StorageClass": FailedRead("list", "StorageClass", None),
     }
     forbidden, unknown = diagnose_unread(KEY, hidden)
-    assert "create pods/portforward in namespace demo; list storageclasses." in forbidden.what
-    assert forbidden.next == "kubectl auth can-i create pods --subresource=portforward -n demo"
+    assert "get pods/portforward in namespace demo; list storageclasses." in forbidden.what
+    assert forbidden.next == "kubectl auth can-i get pods --subresource=portforward -n demo"
     assert "doesn't know archives.sluice.dev" in unknown.what
 
 
