@@ -102,7 +102,7 @@ class Traffic(Subject):
         """Whether nothing keeps a person from reading and writing."""
         kafka = self.simulation.kafka
         is_led = all(one.leader is not None for topic in kafka.topics.values() for one in topic.partitions)
-        return is_led and not any(acl.permission == "Deny" for acl in kafka.acls)
+        return is_led and not self._list_denials()
 
     @action(12, always=True, when=lambda traffic: not traffic.is_calm())
     def mend(self):
@@ -112,8 +112,12 @@ class Traffic(Subject):
         kafka = self.simulation.kafka
         kafka.offline.clear()
         self._start_brokers()
-        for acl in [acl for acl in kafka.acls if acl.permission == "Deny"]:
+        for acl in self._list_denials():
             kafka.remove_acl(acl)
+
+    def _list_denials(self):
+        """Those of prefixes are no fault: they keep a User's ``*`` away from internal names."""
+        return [acl for acl in self.simulation.kafka.acls if (acl.permission, acl.pattern) == ("Deny", "Literal")]
 
     def _start_brokers(self):
         for broker in self.simulation.kafka.brokers.values():

@@ -47,7 +47,7 @@ def explain_new_sharing(body: Body, old: Body | None) -> str | None:
 
 
 def describe_unlisted_namespaces(cluster: Cluster) -> str | None:
-    """The message for a cluster that is shared without entries. With the entries that it prints, teams keep their names."""
+    """The message for a cluster that is shared without entries. It prints entries that keep the teams' names."""
     listed = {tenant.namespace for tenant in cluster.spec.tenants}
     names = _list_unlisted(cluster.namespace, cluster.spec.allowed_namespaces, listed)
     if not names:
