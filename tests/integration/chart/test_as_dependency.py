@@ -57,8 +57,7 @@ def test_turning_the_chart_off_without_a_condition_is_rejected_instead_of_ignore
 def test_an_alias_gives_names_that_kubernetes_accepts(render):
     dependency = {"alias": "kafkaOperator_eu", "condition": "kafkaOperator_eu.enabled"}
     monitoring = {"dashboards": {"enabled": True}, "prometheusRule": {"enabled": True}}
-    scraped = {"metricsPeers": [{"namespaceSelector": {}}]}
-    bodies = render({"enabled": True, "metrics": monitoring, "networkPolicy": scraped}, **dependency)
+    bodies = render({"enabled": True, "metrics": monitoring}, **dependency)
     assert read_settings(bodies).service == "shop-kafkaoperator-eu-webhook"
     assert {"ConfigMap", "PrometheusRule"} <= {body["kind"] for body in bodies}
     names = [body["metadata"]["name"] for body in bodies]

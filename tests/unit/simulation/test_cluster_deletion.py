@@ -1,7 +1,9 @@
 """Deleting a cluster that is protected, or in use."""
 
-from harness.simulation.history import THEMES, Simulation, story
+from harness.simulation.history import story
+from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.themes import THEMES
 from sluice.api.objects import Key, key_of
 
 

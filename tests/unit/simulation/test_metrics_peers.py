@@ -1,7 +1,8 @@
 """The chart's ``networkPolicy.metricsPeers``, changed under a running cluster."""
 
-from harness.simulation.history import THEMES, Simulation
+from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.themes import THEMES
 from sluice.api.kubernetes import NetworkPolicyPeer
 
 PROMETHEUS = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}}
