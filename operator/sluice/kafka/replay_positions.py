@@ -142,12 +142,9 @@ class ShardTransactions(Transactions):
         return positions
 
     async def commit_positions(self, positions: Mapping[TopicPartition, Position]) -> None:
-        """Make ``positions`` part of the open transaction.
+        """Make ``positions`` part of the open transaction. Raises `MetadataTooLargeError` if even short ones don't fit.
 
-        Kafka's limit on metadata can be lowered at any time, and a worker may not read it. So a rejection tells it.
-
-        Raises:
-            MetadataTooLargeError: even the shortened positions exceed the limit.
+        Kafka's limit on metadata can be lowered at any time, and a worker may not read it, so it reacts to a rejection.
         """
         try:
             await self._commit_in_full(positions)

@@ -7,7 +7,6 @@ from typing import Any
 from sluice.api.body import status_of
 from sluice.api.objects import Cluster, ConsumerGroup, Key, ReplayJob, cluster_key, key_of
 from sluice.api.replay_phase import ReplayPhase
-from sluice.api.replay_spec import Mode
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_sibling_clusters
@@ -29,19 +28,17 @@ def count_replay_writes(context: Context, cluster: Cluster, writes: ReplayWrites
 
 
 def list_replay_targets(context: Context, cluster: Cluster) -> set[str]:
-    """The topics of a cluster's Kafka to which running replays write."""
+    """The topics of a cluster's Kafka to which running replays write. A Rewind has no source and no target."""
     clusters = _list_clusters(context, cluster)
     jobs = [body for key in clusters for body in context.index.of_cluster(key, "ReplayJob")]
     running = [body for body in jobs if status_of(body).get("phase") == ReplayPhase.RUNNING]
-    writers = [_describe_writer(context, clusters, key_of(body)) for body in running]
+    writers = [_describe_writer(context, clusters, key_of(body)) for body in running if "source" in body["spec"]]
     return {topic for writer in writers if writer is not None for topic in writer.topics}
 
 
 def _describe_writer(context: Context, clusters: Collection[Key], key: Key) -> WritingReplay | None:
     job: ReplayJob | None = get_readable(context, key)
-    if job is None or job.spec.mode is Mode.REWIND:
-        return None
-    if cluster_key(destination_cluster(job.spec), job.namespace) not in clusters:
+    if job is None or cluster_key(destination_cluster(job.spec), job.namespace) not in clusters:
         return None
     return WritingReplay(key, written_topics(job.spec), job.spec.parallelism)
 

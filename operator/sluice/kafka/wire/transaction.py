@@ -296,9 +296,7 @@ class Transactions:
                     f"another worker took over {self.transactional_id}, or a transaction timed out ({code_name(code)})"
                 )
             if code == _OFFSET_METADATA_TOO_LARGE:
-                raise MetadataTooLargeError(
-                    f"{what}: Kafka returned {code_name(code)}. Raise the brokers' setting offset.metadata.max.bytes"
-                )
+                raise MetadataTooLargeError(f"{what} is too large: raise the brokers' offset.metadata.max.bytes")
             if fatal or time.monotonic() > deadline:
                 raise_session_error(code, what)
             if problems & _MOVED:

@@ -79,7 +79,7 @@ def assess_clients(
         why += describe_silences(silences)
     elif in_use:
         why.append(f"the clients of {_name_brokers(upgraded)} use {_name_subjects(in_use)}, among others")
-    return AnalysisVerdict(_weigh(refusals, silences), why, has_silence=bool(silences))
+    return AnalysisVerdict(_weigh(refusals, silences), why)
 
 
 def _weigh(refusals: Sequence[ClientRefusal], silences: Sequence[ClientSilence]) -> AnalysisResult:

@@ -71,8 +71,7 @@ _HEALTHY_ERRORS: Final = frozenset(
         "UNSTABLE_OFFSET_COMMIT",
     }
 )
-"""The error codes that healthy restarts, elections and transactions produce. `NOT_ENOUGH_REPLICAS` isn't listed:
-a transaction coordinator that moves causes it too, but only briefly."""
+"""The error codes that healthy restarts, elections and transactions produce."""
 
 _ERRORS_OF_A_CHANGE: Final = frozenset(
     {

@@ -18,11 +18,10 @@ class AnalysisResult(Enum):
 
 @dataclass(frozen=True)
 class AnalysisVerdict:
-    """The result of analysing upgraded nodes, with its reasons. ``has_silence``: offsets that stopped are a reason."""
+    """The result of analysing upgraded nodes, with its reasons."""
 
     result: AnalysisResult
     why: Sequence[str] = ()
-    has_silence: bool = False
 
     def list_evidence(self, *, overdue: bool) -> list[str]:
         """The reasons for a rollback, if any. ``overdue``: the time in which the nodes had to recover is over."""

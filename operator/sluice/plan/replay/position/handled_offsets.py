@@ -39,8 +39,7 @@ class HandledOffsets:
     def fits(self, most_ranges: int, rejections: int = 0) -> bool:
         """Whether offset metadata has room for the ranges, and the ledger, which takes at most ``most_ranges``.
 
-        The room is halved for each of Kafka's ``rejections`` of metadata. Its limit may be lower than the default, and
-        the ids of a long replay's producers take room too.
+        The room halves with each of Kafka's ``rejections``: its limit may be low, or producer ids may need the room.
         """
         count = len(self.offsets.ranges)
         return count <= 1 or (count <= most_ranges and len(self.to_text()) <= MOST_BYTES >> rejections)

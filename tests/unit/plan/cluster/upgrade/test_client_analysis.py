@@ -215,17 +215,6 @@ def test_the_canary_of_a_second_change_answers_for_silence_beside_a_broker_that_
     assert verdict.result is PAUSE_UNTIL_DEADLINE
 
 
-@pytest.mark.parametrize("is_silent", [False, True])
-def test_a_verdict_tells_silence_from_failed_logins(clients, is_silent):
-    if is_silent:
-        clients.stop(ends("orders"), CHANGE)
-    else:
-        clients.fail(1, LOGINS, CHANGE)
-    samples = [clients.sample(at) for at in range(CHANGE, CHANGE + 61, 10)]
-    verdict = assess_clients(samples, measure_before(clients.sample), {1}, {0, 2})
-    assert (verdict.result, verdict.has_silence) == (PAUSE_UNTIL_DEADLINE, is_silent)
-
-
 def test_errors_are_not_reported_as_a_number_of_requests(clients):
     clients.fail(1, DENIED, CHANGE)
     assert "returned 60 TOPIC_AUTHORIZATION_FAILED errors for Produce requests" in assess_canary(clients)[1]
