@@ -50,14 +50,14 @@ WRITER_NOTICE: Final = timedelta(minutes=10)
 """The time that a writer is given to learn of an erased or replaced key, and to commit what it has encrypted."""
 LONGEST_TRANSACTION_MS: Final = 900_000
 """Kafka's default for ``transaction.max.timeout.ms``."""
-_MARKERS: Final = ("Login:", "LastRevocation:", "OldCertificate:", "RevokedPassword:", "Token:", "TokensBefore:")
+MARKERS: Final = ("Login:", "LastRevocation:", "OldCertificate:", "RevokedPassword:", "Token:", "TokensBefore:")
 """Prefixes of the pseudo-principals of `sluice.plan.user`. Their ACLs grant nothing."""
 _PROTECTING: Final = frozenset({"Alter", "AlterConfigs", "Delete"})
 
 
 def select_recorded_acls(acls: Iterable[AclBinding]) -> list[AclBinding]:
     """The ACLs in which Sluice records logins, token subjects and revocations, and the Deny ACLs of holds."""
-    return sorted(acl for acl in acls if acl.principal.startswith(_MARKERS) or _is_of_hold(acl))
+    return sorted(acl for acl in acls if acl.principal.startswith(MARKERS) or _is_of_hold(acl))
 
 
 def _is_of_hold(acl: AclBinding) -> bool:

@@ -11,6 +11,7 @@ from sluice.api.containers import OWN_PREFIX
 from sluice.api.objects import cluster_key
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.user import Operation, ResourceType
+from sluice.plan.archive.writer_full_copy_decisions import MARKERS
 from sluice.plan.importing.conversion import (
     NAMED_BY,
     Conversion,
@@ -39,15 +40,7 @@ from sluice.plan.user.refusal import OWN_PRINCIPALS
 from sluice.plan.user.scram import has_own_mark
 
 _PRINCIPAL: Final = "User:"
-_RECORDS: Final = (
-    "Login:",
-    "LastRevocation:",
-    "OldCertificate:",
-    "RevokedPassword:",
-    "Token:",
-    "TokensBefore:",
-    "OpenListener:",
-)
+_RECORDS: Final = (*MARKERS, "OpenListener:")
 """Types of principals whose ACLs are Sluice's notes, and give nobody a permission."""
 _TRANSIENT: Final = frozenset({"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
 """Set while partitions are moved, and removed afterwards."""

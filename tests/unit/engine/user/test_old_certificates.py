@@ -109,6 +109,7 @@ async def test_the_certificate_of_a_deleted_user_does_not_serve_a_namesake(when:
 async def test_a_namesake_with_external_credentials_waits_until_the_certificate_has_expired() -> None:
     world, leaked = await delete_user_from_before_keys("after the changeover")
 
+    put_own_cluster(world, tenants=[{"namespace": "ns", "prefixes": ["bill"]}])
     put_user(world, "External")
     refusal = await world.try_reconcile(USER_KEY)
 
