@@ -365,7 +365,8 @@ class UserStatus(Status):
     )
     principals: list[str] = Field(
         default_factory=list,
-        description="On an external cluster with `spec.keys`: the principals that have this User's ACLs and quotas.",
+        description="On an external cluster, with `spec.keys` or after a revocation: the principals that have this "
+        "User's ACLs and quotas.",
     )
     restarts: list[Restart] = Field(default_factory=list, description="Workloads in `spec.restartOnRotation`.")
     rotate: str | None = Field(

@@ -76,16 +76,9 @@ async def _warn_of_clients(kube: Kube, cluster: Cluster) -> None:
         users, is_partial = await list_cluster_users(kube, cluster)
     except ForbiddenError:
         users, is_partial = [], True
-    lines = [
-        f"\n  {key_of(user)}: {line}"
-        for user in users
-        for line in list_clients_without_reload(parse_status(UserStatus, user), datetime.now(UTC))
-    ]
-    if lines:
-        print_note(
-            "warning: these clients haven't reloaded their credentials, so they probably won't reload ca.crt either. "
-            f"Restart them after their Secrets have the new CA, and before it signs certificates:{''.join(lines)}"
-        )
+    for user in users:
+        for client in list_clients_without_reload(parse_status(UserStatus, user), datetime.now(UTC)):
+            print_note(f"warning: {key_of(user)}: {client}. Restart such clients so that they load the new ca.crt")
     if is_partial:
         print_note("you may not list all Users, so there may be clients that don't reload their credentials")
 

@@ -42,9 +42,10 @@ async def test_clients_with_a_replaced_login_and_workloads_that_are_not_restarte
 ) -> None:
     await rotate(world, Subject.CA)
 
-    assert [line.strip() for line in capsys.readouterr().err.splitlines() if line.startswith("  ")] == [
-        f"{USER_KEY}: the previous login billing was recently used by 10.0.0.7",
-        f"{USER_KEY}: StatefulSet/ledger isn't restarted: its updateStrategy is OnDelete",
+    warnings = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning: ")]
+    assert [line.partition(". Restart such clients")[0] for line in warnings] == [
+        f"warning: {USER_KEY}: the previous login billing was recently used by 10.0.0.7",
+        f"warning: {USER_KEY}: StatefulSet/ledger isn't restarted: its updateStrategy is OnDelete",
     ]
 
 

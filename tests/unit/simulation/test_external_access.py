@@ -1,7 +1,6 @@
 """Passwords on an external cluster without ``spec.keys``: revocations, backups, and the deletion of a whole folder."""
 
 import itertools
-from unittest.mock import patch
 
 import pytest
 
@@ -11,7 +10,6 @@ from harness.simulation.subjects.gitops import GitOps
 from harness.simulation.subjects.users.credentials import Credentials, encode_values
 from harness.simulation.subjects.users.promises import to_secret_key
 from sluice.api.objects import Key
-from sluice.plan.user import rotation
 
 APP, OTHER = Key("User", "shop", "app"), Key("User", "billing", "other")
 LOGIN_SECRET = Key("Secret", CLUSTER.namespace, "sluice-login")
@@ -75,9 +73,12 @@ def test_a_rotation_still_needs_keys(simulation):
 def test_a_request_that_an_earlier_release_has_ignored_cuts_off_no_client(simulation):
     credentials = create_user(simulation, APP)
     request = {"sluice.dev/revoke": "long ago"}
-    with patch.object(rotation, "find_ignored", lambda user, _: request):
-        simulation.annotate(APP, request)
-        simulation.wait(5)
+    simulation.operator.kill()
+    stored = simulation.get(APP)
+    metadata = stored["metadata"] | {"annotations": request}
+    simulation.kubernetes.put(
+        stored | {"metadata": metadata, "status": stored["status"] | {"ignoredRequests": request}}
+    )
 
     simulation.start_operator()
     simulation.wait(30)
@@ -148,7 +149,7 @@ def delete_folder(simulation, keys, pause):
     simulation.wait(10)
 
 
-@pytest.mark.parametrize("order", itertools.permutations([CLUSTER, APP, LOGIN_SECRET]))
+@pytest.mark.parametrize("order", list(itertools.permutations([CLUSTER, APP, LOGIN_SECRET])))
 def test_a_deleted_folder_with_the_secret_of_sluices_login_leaves_no_password_working(simulation, order):
     credentials = create_user(simulation, APP)
 
@@ -169,7 +170,7 @@ def log_in_as_user(simulation, cluster):
     return login
 
 
-@pytest.mark.parametrize("order", itertools.permutations([CLUSTER, APP, LOGIN_USER]))
+@pytest.mark.parametrize("order", list(itertools.permutations([CLUSTER, APP, LOGIN_USER])))
 def test_the_user_of_sluices_login_loses_its_password_last(simulation, order):
     login = log_in_as_user(simulation, CLUSTER)
     credentials = create_user(simulation, APP)

@@ -59,8 +59,7 @@ async def test_a_revocation_that_has_ended_the_credentials_changes_nothing_more(
     assert world.status(USER_KEY) == status
     assert not [api for api in world.asked if api.startswith(("Create", "Delete", "Alter"))]
     assert "tokensRevoke" not in status
-    has_record = any(acl.principal == "LastRevocation:billing" for acl in world.acls)
-    assert has_record == (where == "own")
+    assert any(acl.principal == "LastRevocation:billing" for acl in world.acls)
 
 
 async def test_the_password_of_a_plain_name_from_before_the_keys_ends():
