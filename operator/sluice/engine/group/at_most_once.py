@@ -21,14 +21,13 @@ def find_unrepeatable_partitions(
 ) -> list[TopicPartition]:
     """The ``places`` whose topics forbid repeats. The caller commits their ends.
 
-    Raises:
-        UserError: the group's offsets in such a topic have ``vanished``, or it would delete what the group skips.
+    It requires a decision if the offsets in such a topic have ``vanished``, or if it would delete what the group skips.
     """
     names = find_at_most_once_topics(context, cluster, {place.topic for place in places})
     kept = find_topics_kept_for(group, find_topic_bodies_in_kafka(context, cluster, names))
-    undecided = kept | set(names).intersection(vanished)
-    require_decision(group, sorted(place for place in places if place.topic in undecided))
-    return sorted(place for place in places if place.topic in names)
+    to_end = sorted(place for place in places if place.topic in names)
+    require_decision(group, [place for place in to_end if place.topic in kept or place.topic in vanished])
+    return to_end
 
 
 async def find_undecided(

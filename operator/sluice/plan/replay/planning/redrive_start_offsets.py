@@ -131,12 +131,11 @@ class WaitingStart:
 
     def _merge_passed(self) -> dict[int, OffsetRanges]:
         # A group's later replays leave out its mixed offsets, even if they no longer know of the other groups.
-        left_out = {number: OffsetRanges.of(ranges) for number, ranges in self._left_out.items()}
         mixed = _merge_spans(chain.from_iterable(self._mixed.values()))
         passed = _merge_spans(self._passed)
         return {
-            number: passed.get(number, NO_OFFSETS) | (left_out.get(number, NO_OFFSETS) - mixed.get(number, NO_OFFSETS))
-            for number in self._firsts
+            n: passed.get(n, NO_OFFSETS) | (OffsetRanges.of(self._left_out[n]) - mixed.get(n, NO_OFFSETS))
+            for n in self._firsts
         }
 
     def find_earlier_owners(self, offsets: RangesByPartition) -> dict[str, set[str]]:
