@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from harness.simulation.kafka.batches import CODECS, NO_TIMESTAMP, Batch, Record
 from harness.simulation.kafka.errors import RefusalError
+from harness.simulation.kafka.settings import TOPIC_SETTINGS
 
 _LAST = attrgetter("last")
 
@@ -159,10 +160,16 @@ class Partition:
         if self.segment_starts[-1] < self.end:
             self.segment_starts.append(self.end)
 
+    def find_limit(self, key):
+        """A limit for producers. Where the topic has none, the leader's own value comes before the default of all."""
+        leader = self.topic.kafka.brokers.get(self.leader)
+        own = leader and key not in self.topic.config and leader.config.get(TOPIC_SETTINGS[key].synonyms[0])
+        return int(own) if own else self.topic.number(key)
+
     def append(self, batch):
         """Validate a producer's batch, whose offsets begin at 0, and write it."""
         topic, now = self.topic, self.topic.kafka.now_ms()
-        if batch.size > topic.number("max.message.bytes"):
+        if batch.size > self.find_limit("max.message.bytes"):
             raise RefusalError("MESSAGE_TOO_LARGE")
         if batch.size > topic.number("segment.bytes"):
             raise RefusalError("RECORD_LIST_TOO_LARGE")
@@ -255,8 +262,8 @@ class Partition:
 
     def _validate_records(self, batch, now):
         compacts = "compact" in self.topic.setting("cleanup.policy")
-        earliest = now - self.topic.number("message.timestamp.before.max.ms")
-        latest = now + self.topic.number("message.timestamp.after.max.ms")
+        earliest = now - self.find_limit("message.timestamp.before.max.ms")
+        latest = now + self.find_limit("message.timestamp.after.max.ms")
         keyless = False
         for record in batch.records:
             if compacts and record.key is None:

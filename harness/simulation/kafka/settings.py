@@ -186,6 +186,10 @@ BROKER_SETTINGS = STATIC_SETTINGS | {
     for name in of.synonyms[:1]
 }
 BROKER_SETTINGS |= {name: Setting(INT, default, _between(1)) for name, default in THREAD_COUNTS.items()}
+BROKER_SETTINGS |= dict.fromkeys(
+    ("max.connection.creation.rate", "max.connections", "max.connections.per.ip"),
+    Setting(INT, str(2**31 - 1), _between(0)),
+)
 
 
 def parse(name, text, setting, error="INVALID_CONFIG"):

@@ -15,6 +15,7 @@ from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.placement import REBALANCE_ANNOTATION, Transfer
 from sluice.api.rebalance_request import RebalanceAdviceStatus
 from sluice.api.restore import RestoreStatus
+from sluice.api.settings_trial import SettingsTrial
 from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders, BrokerVolume
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, StrayDeletion
 from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, UpgradeStatus
@@ -166,6 +167,9 @@ class MessagingClusterStatus(Status):
         description="True if a standby has replaced this cluster, for as long as the cluster remains closed.",
     )
     upgrade: UpgradeStatus | None = Field(default=None, description="Status of the latest upgrade.")
+    settings_trial: SettingsTrial | None = Field(
+        default=None, description="Status of the latest trial of tightened limits on one broker."
+    )
     changed_settings: dict[str, str] = Field(
         default_factory=dict,
         description="When Sluice last changed each dynamic Kafka setting on the running brokers. If clients fail "

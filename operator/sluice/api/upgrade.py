@@ -10,7 +10,7 @@ from sluice.api.upgrade_analysis import Analysis
 RETRY_ANNOTATION = f"{GROUP}/upgrade-retry"
 """A new token in it lets an upgrade be tried again that was rolled back."""
 ACCEPT_ANNOTATION = f"{GROUP}/upgrade-accept"
-"""It accepts the failures of clients in the one upgrade whose ``startedAt`` it repeats, and in its retry."""
+"""It accepts the failures of clients in the one upgrade or trial whose ``startedAt`` it repeats, and in its retry."""
 FINALIZE_ANNOTATION = f"{GROUP}/upgrade-finalize"
 """A new token in it raises the feature levels that upgrades have left."""
 

@@ -7,6 +7,7 @@ import typer
 
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.objects import Cluster
+from sluice.api.settings_trial import SettingsTrial
 from sluice.api.upgrade import ACCEPT_ANNOTATION, FINALIZE_ANNOTATION, RETRY_ANNOTATION, UpgradePhase
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.usage_errors_and_suggestions import print_failure
@@ -49,8 +50,20 @@ async def run_upgrade_act(kube: Kube, act: UpgradeAct, name: str, namespace: str
     return 0
 
 
+def _find_trial(act: UpgradeAct, cluster: Cluster) -> SettingsTrial | None:
+    """The trial of tightened limits that an action refers to. A running upgrade goes first."""
+    trial = cluster.status.settings_trial
+    phases = {
+        UpgradeAct.ACCEPT: (UpgradePhase.PROGRESSING, UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK),
+        UpgradeAct.RETRY: (UpgradePhase.ROLLED_BACK,),
+    }
+    return trial if trial and trial.phase in phases.get(act, ()) and not is_upgrading(cluster.status.upgrade) else None
+
+
 def build_request_annotations(act: UpgradeAct, cluster: Cluster) -> dict[str, str]:
     """The annotations that request an upgrade action. An acceptance repeats the start time of its upgrade."""
+    if act is UpgradeAct.ACCEPT and (trial := _find_trial(act, cluster)):
+        return {act.annotation: trial.started_at}
     latest = cluster.status.upgrade
     if act is not UpgradeAct.ACCEPT or latest is None:
         return {act.annotation: new_request_token()}
@@ -71,6 +84,8 @@ def _explain_needless_acceptance(cluster: Cluster) -> str | None:
 
 def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | None:
     """The reason that an upgrade action would have no effect on this cluster, or None."""
+    if _find_trial(act, cluster):
+        return None
     latest = cluster.status.upgrade
     if act is UpgradeAct.ACCEPT:
         return _explain_needless_acceptance(cluster)
@@ -99,6 +114,10 @@ def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | Non
 
 def describe_upgrade_request(act: UpgradeAct, cluster: Cluster) -> str:
     """The message that confirms a requested upgrade action."""
+    if trial := _find_trial(act, cluster):
+        if act is UpgradeAct.RETRY:
+            return f"requested another trial of {trial.what} on one broker"
+        return f"accepted failures of clients for {trial.what}. All brokers get these limits now"
     if act is UpgradeAct.ACCEPT and (latest := cluster.status.upgrade) is not None:
         retried = ", and requested a retry" if latest.phase is UpgradePhase.ROLLED_BACK else ""
         return (

@@ -7,6 +7,7 @@ from typing import Final
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.config.client_limits import MARKERS
 from sluice.plan.cluster.config.settings_in_effect import BrokerSettings
 from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS
 from sluice.plan.kafka_types import ConfigValue
@@ -17,13 +18,15 @@ ANSWER_SECONDS: Final = 5.0
 
 
 async def read_broker_settings(admin: KafkaAdmin, brokers: Collection[int]) -> BrokerSettings:
-    """Read the stored defaults, and the values that these brokers use for them and for their thread counts.
+    """Read the stored defaults, and the values that these brokers use for them, for thread counts and for limits.
 
     Raises:
         KafkaError: no broker answers, or Kafka refuses.
     """
     defaults = await admin.describe_broker_defaults()
-    keys = sorted((defaults.keys() & DYNAMIC_KEYS) | KAFKA_DEFAULTS.keys() | {CORDON, MARKER})
+    keys = sorted(
+        (defaults.keys() & DYNAMIC_KEYS) | KAFKA_DEFAULTS.keys() | {CORDON, MARKER, *MARKERS, *MARKERS.values()}
+    )
 
     async def ask(broker: int) -> Mapping[str, ConfigValue] | None:
         try:

@@ -13,6 +13,7 @@ ready cluster. An episode sets only the fields that it is about, and checks what
 ``upgrades.py``      steps and soaks, versions and feature levels, releases in maintenance windows
 ``canaries.py``      canaries that pass or fail each check of the analysis
 ``verdicts.py``      canaries that the clients pass, pause or fail
+``limits.py``        tightened limits, which one broker tries first
 ``sampling.py``      the time before the canary restarts, and the choice of the canary
 ``soaks.py``         soaks beside brokers that catch up or restart, and brokers with skewed load
 ``moves.py``         brokers that are added and removed; checks of throttles and disks
@@ -30,6 +31,7 @@ from harness.simulation.subjects.operations.cluster import OperatedCluster, Outa
 from harness.simulation.subjects.operations.data_loss import DataLoss
 from harness.simulation.subjects.operations.drains import DrainedUpgrades
 from harness.simulation.subjects.operations.failover import Failovers
+from harness.simulation.subjects.operations.limits import Limits
 from harness.simulation.subjects.operations.log_levels import LogLevelEpisodes
 from harness.simulation.subjects.operations.moves import Moves
 from harness.simulation.subjects.operations.probe import Probe
@@ -55,4 +57,5 @@ OPERATIONS = (
     ChosenRemovals,
     LogLevelEpisodes,
     DataLoss,
+    Limits,
 )

@@ -10,12 +10,15 @@ from itertools import count
 from typing import NamedTuple
 
 from harness.simulation.subject import Subject
-from harness.simulation.subjects.operations.metrics_page import Sign
+from harness.simulation.subjects.operations.metrics_page import OVER_LIMIT, Sign
 
 PAYMENTS = "payments"
 PRODUCERS, MEMBERS, CONSUMERS = "producers", "members", "consumers"
 _OFFSETS = "__consumer_offsets"
 _RECORDS_PER_SECOND = 6
+_RECORD_AGE_MS = 5000
+_CONNECTIONS = 4
+"""The producers' connections to each broker, which all come from one address."""
 _SUCCESSES = (Sign("NONE", 20, "Produce"), Sign("NONE", 40, "Fetch"))
 """Brokers count responses without an error in the same metric."""
 
@@ -49,6 +52,7 @@ class Producer:
     shares: dict | None = None
     burst_seconds: int | None = None
     patience: float = math.inf
+    batch_bytes: int = 1000
 
 
 @dataclass
@@ -71,6 +75,7 @@ class Clients(Subject):
         self.producers, self.consumers, self.noise = [], [], []
         self._topics, self._unwritten = [], Counter()
         self._played_until = simulation.now
+        self._connected = {}  # the start time of the process that has the connections, by broker
 
     def prepare(self):
         self._cluster.followers_of_time.append(self._play)
@@ -144,6 +149,7 @@ class Clients(Subject):
         partitions = self._kafka.topics[producer.topic].partitions
         available = [one for one in partitions if len(one.isr) >= one.min_isr]
         writable = [one for one in available if self._serves(one.leader, producer, PRODUCERS)]
+        writable = [one for one in writable if self._meet_limits(producer, one) is None]
         if writable != available:
             producer.patience -= now - since
         if producer.stalls and writable != partitions:
@@ -157,6 +163,34 @@ class Clients(Subject):
                 self._unwritten[partition.place] + seconds * _RECORDS_PER_SECOND * share
             )
             partition.end += int(whole)
+
+    def is_any_limited(self):
+        """Whether a limit of any leader refuses a producer."""
+        return any(self._meet_limits(producer, one) is not None for producer, one in self._list_targets())
+
+    def _list_targets(self):
+        topics = self._kafka.topics
+        return [
+            (one, target) for one in self.producers if one.topic in topics for target in topics[one.topic].partitions
+        ]
+
+    def _meet_limits(self, producer, partition):
+        """The signs with which the leader's limits refuse a producer; None if they don't. Open connections remain."""
+        broker = partition.leader
+        if broker not in self._cluster.nodes.processes:
+            return None
+        started = self._cluster.nodes.processes[broker].started
+        if self._connected.get(broker) != started:
+            if int(self._kafka.setting("max.connections", broker)) < _CONNECTIONS:
+                return []  # the broker stops accepting, and counts nothing
+            if int(self._kafka.setting("max.connections.per.ip", broker)) < _CONNECTIONS:
+                return [Sign(OVER_LIMIT, 7)]
+            self._connected[broker] = started
+        if producer.batch_bytes > partition.find_limit("max.message.bytes"):
+            return [Sign("MESSAGE_TOO_LARGE", 10, "Produce")]
+        if partition.find_limit("message.timestamp.before.max.ms") < _RECORD_AGE_MS:
+            return [Sign("INVALID_TIMESTAMP", 2, "Produce")]
+        return None
 
     def _commit(self, consumer):
         kafka = self._kafka
@@ -179,6 +213,9 @@ class Clients(Subject):
 
     def _list_signs(self, broker):
         signs = [sign for sign, brokers in self.noise if brokers is None or broker in brokers]
+        for producer, partition in self._list_targets():
+            if partition.leader == broker:
+                signs += self._meet_limits(producer, partition) or ()
         payments = self._kafka.topics.get(PAYMENTS)
         if self.producers and payments and any(one.leader == broker for one in payments.partitions):
             refusal = self._cluster.nodes.find_behavior(broker).refusal

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.operations.clients import CONSUMERS, MEMBERS, PAYMENTS, PRODUCERS, Refusal
-from harness.simulation.subjects.operations.cluster import PROMPTLY, SAMPLE_INTERVAL, SAMPLING
+from harness.simulation.subjects.operations.cluster import NO_SOAKS, PROMPTLY, SAMPLE_INTERVAL, SAMPLING
 from harness.simulation.subjects.operations.metrics_page import CLOSED, FAILED_LOGIN, OVER_LIMIT, Sign
 from harness.simulation.subjects.operations.nodes import Behavior
 
@@ -138,10 +138,10 @@ class Verdicts(Subject):
 
     @action(1, is_epilogue=True, death=DEATHS)
     def refuse_by_dynamic_setting(self, death=None):
-        """A limit spares open connections, so it strikes when an innocent change restarts a broker."""
+        """An untried limit spares open connections, so it strikes when an innocent change restarts a broker."""
         cluster = self._cluster
         self.begin_episode(death)
-        cluster.apply(config={"max.connections.per.ip": "5"})
+        cluster.apply(config={"max.connections.per.ip": "5"}, upgrade=NO_SOAKS)
         cluster.pass_time(600, jumps=(6, 600))
         cluster.require("a setting that Kafka changes while it runs restarts no node", not cluster.restarts)
         self.start(Behavior(refusal=FATAL["connection limit"].refusal))

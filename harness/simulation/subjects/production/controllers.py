@@ -1,4 +1,4 @@
-"""The controllers' listeners, as far as the operator uses them to lift the cordon of a broker that is down."""
+"""The controllers' listeners, as far as the operator uses them to remove settings of a broker that is down."""
 
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -30,4 +30,4 @@ def play_controllers(kafka, nodes):
                 return SimpleNamespace(responses=[SimpleNamespace(error_code=CODES["BROKER_ID_NOT_REGISTERED"])])
             return kafka.answer(request, 0, OPERATOR_PRINCIPAL, None)
 
-    return patch("sluice.engine.cluster.replicas.cordons.ControllerClient", PlayedController)
+    return patch("sluice.engine.cluster.broker_overrides.ControllerClient", PlayedController)

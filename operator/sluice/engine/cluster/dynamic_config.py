@@ -8,6 +8,7 @@ from typing import Final
 
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
+from sluice.api.upgrade import Upgrade
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.min_isr_changes import check_min_isr_changes
@@ -16,7 +17,7 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.cluster.config import broker_config, thread_counts
+from sluice.plan.cluster.config import broker_config, client_limits, thread_counts
 from sluice.plan.cluster.config.settings_in_effect import (
     BrokerSettings,
     ignored_settings_problem,
@@ -48,6 +49,7 @@ class ConfigResult:
         unverified: brokers that aren't known to use the defaults. They must get no replicas.
         warnings: sentences for the Ready condition.
         changed: the names of the defaults that were changed just now.
+        tightened: the limits that have to pass a trial on one broker first.
     """
 
     rates: Mapping[str, str]
@@ -56,12 +58,14 @@ class ConfigResult:
     warnings: Sequence[str] = ()
     cordons: ObservedCordons = field(default_factory=ObservedCordons)
     changed: Collection[str] = ()
+    settings: BrokerSettings | None = None
+    tightened: Mapping[str, str] = field(default_factory=dict)
 
 
 async def apply_dynamic_config(
     context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int, serving: Collection[int] = ()
 ) -> ConfigResult:
-    """Apply the dynamic settings of ``spec.config``, except changes that delete records without confirmation.
+    """Apply the dynamic settings of ``spec.config``, except tightened limits and unconfirmed losses of records.
 
     Args:
         brokers: the number of brokers that the replication defaults follow.
@@ -74,7 +78,8 @@ async def apply_dynamic_config(
     before = settings.defaults
     # Thread counts come first: a broker that is stuck on one refuses every other change.
     settings, problems = await _set_thread_counts(context, cluster, admin, settings, serving)
-    changed, refusals = await _set_defaults(context, cluster, admin, brokers, settings.defaults)
+    tightened = _find_limits_to_try(cluster, brokers, before)
+    changed, refusals = await _set_defaults(context, cluster, admin, brokers, settings.defaults, tightened)
     thread_changes = {key for key in thread_counts.KAFKA_DEFAULTS if before.get(key) != settings.defaults.get(key)}
     if changed:
         settings = await read_broker_settings(admin, serving)
@@ -92,7 +97,18 @@ async def apply_dynamic_config(
         warnings=warnings,
         cordons=read_cordons(settings.brokers),
         changed=changed | thread_changes,
+        settings=settings,
+        tightened=tightened,
     )
+
+
+def _find_limits_to_try(cluster: Cluster, brokers: int, defaults: Mapping[str, ConfigValue]) -> dict[str, str]:
+    policy = cluster.spec.upgrade or Upgrade()
+    # Kafka shows whether a cluster is new. The status can't, because a cluster from a backup has none.
+    is_new = "unclean.leader.election.enable" not in defaults
+    if is_new or brokers < 2 or not policy.analysis.clients.enabled or not policy.canary.soak_seconds:
+        return {}
+    return client_limits.find_tightened(cluster.spec.config, defaults)
 
 
 async def _look_again(admin: KafkaAdmin, serving: Collection[int]) -> BrokerSettings:
@@ -159,13 +175,18 @@ def _report_dropped_defaults(context: Context, cluster: Cluster, settings: Broke
 
 
 async def _set_defaults(
-    context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int, present: Mapping[str, ConfigValue]
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    brokers: int,
+    present: Mapping[str, ConfigValue],
+    held: Collection[str],
 ) -> tuple[set[str], list[Problem]]:
     """Store the dynamic defaults of all brokers. Returns the names of those that have changed, and why others haven't.
 
     ``present`` are the defaults that Kafka has now, and ``brokers`` is the number that replication defaults follow. A
     change of the default retention is assessed first: ``verdict.kept`` has the values that must not change yet, and
-    ``verdict.cuts`` describes the confirmed changes that delete records.
+    ``verdict.cuts`` describes the confirmed changes that delete records. The ``held`` keys remain as they are.
     """
     config = cluster.spec.config
     wanted = broker_config.dynamic_config(config, brokers)
@@ -175,6 +196,7 @@ async def _set_defaults(
         verdict = await _assess_changes(context, cluster, admin, changes)
         # Set the kept values explicitly: a node's own file may have others, now or after its next restart.
         changes = broker_config.dynamic_changes({**wanted, **verdict.kept}, present)
+    changes = {key: value for key, value in changes.items() if key not in held}
     changed: set[str] = set()
     problems = [verdict.problem] if verdict.problem is not None else []
     if MIN_ISR in changes and (waiting := await check_min_isr_changes(cluster, admin, {ALL_TOPICS: changes[MIN_ISR]})):

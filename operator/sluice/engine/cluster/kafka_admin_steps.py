@@ -97,6 +97,7 @@ class RunningKafka:
             brokers = observed.desired.count_brokers_for_defaults(cluster.spec)
             config = await apply_dynamic_config(self._context, cluster, admin, brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)
+            view = replace(view, settings=config.settings, tightened=config.tightened)
             view = replace(view, misconfigured=config.unverified, warnings=config.warnings, cordons=config.cordons)
             view = replace(view, changed_settings=dict.fromkeys(config.changed, format_time(self._context.clock())))
 
@@ -196,7 +197,7 @@ class RunningKafka:
 
 def _may_restart_node(cluster: Cluster, observed: ObservedCluster, view: KafkaView) -> bool:
     """Whether nodes are changing or a restart is requested, so that the restart gate needs Kafka's state."""
-    if observed.view.stale or observed.settling:
+    if observed.view.stale or observed.settling or view.tightened:
         return True
     if view.votes is not None and view.votes.waits:
         return True

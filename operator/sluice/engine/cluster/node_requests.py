@@ -19,6 +19,7 @@ from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.status import KAFKA_AGAIN
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster
 from sluice.engine.cluster.upgrade.decision import list_restart_vetoes
+from sluice.engine.cluster.upgrade.restarts import is_restart_requested
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
@@ -94,14 +95,27 @@ def decide_requested_restart(
     wait is returned in ``request_waits``.
     """
     record = objects.cluster.status.restart
-    if record is None or record.state is not NodeRestartState.WAITING:
+    if record is None or record.node is None or record.state is not NodeRestartState.WAITING:
         return decided
-    if decided.restarts or isinstance(decided.step, RecordUpgrade):
-        return replace(decided, request_waits="a rolling restart is in progress")
     # Kafka may have taken long to answer, and the command that withdraws a request relies on this second look.
     if not annotations_of(context.index.get(objects.cluster.key)).get(RESTART_ANNOTATION):
         return replace(decided, request_waits="the request is being withdrawn")
-    node = next(node for node in observed.view.nodes if node.id == record.node)
+    return decide_single_restart(context, objects, observed, kafka, decided, record.node, describe_request(record))
+
+
+def decide_single_restart(
+    context: Context,
+    objects: ClusterObjects,
+    observed: ObservedCluster,
+    kafka: KafkaView,
+    decided: NodeDecision,
+    node_id: int,
+    why: str,
+) -> NodeDecision:
+    """Return the decision to restart a node without changing it, or ``decided`` with the reason to wait."""
+    if decided.restarts or isinstance(decided.step, RecordUpgrade):
+        return replace(decided, request_waits="a rolling restart is in progress")
+    node = next(node for node in observed.view.nodes if node.id == node_id)
     # The next pod is made from the template that the StatefulSet has, whichever other one the node is waiting for.
     node = replace(node, lacks=explain_missing_needs(objects.get("StatefulSet", node.name), objects.absent))
     vetoes = list_restart_vetoes(observed, kafka, decided.cold)
@@ -110,18 +124,16 @@ def decide_requested_restart(
         vetoes[node.id] = f"Sluice is checking whether {node.name} is recovering its logs"
     if kafka.may_answer and node.health is NodeHealth.READY:
         vetoes[node.id] = "Kafka has only just stopped responding"
-    step = plan_requested_restart(node, describe_request(record), observed.view.nodes, kafka.state, vetoes)
+    step = plan_requested_restart(node, why, observed.view.nodes, kafka.state, vetoes)
     if isinstance(step, RestartWait):
         return replace(decided, request_waits="; ".join(step.why))
     return replace(decided, step=step, is_requested=True)
 
 
 async def delete_requested_pod(objects: ClusterObjects, name: str) -> None:
-    """Delete the pod of the node with this name, if it is the pod that the requested restart is bound to."""
-    record = objects.cluster.status.restart
+    """Delete the pod of the node with this name, if it is the pod that a requested restart is bound to."""
     pod = objects.get("Pod", names.pod(name))
-    # A StatefulSet gives the next pod the same name, so only the UID shows whether the restart has already happened.
-    if record is not None and pod is not None and pod["metadata"]["uid"] == record.pod_uid:
+    if pod is not None and is_restart_requested(objects, pod):
         await objects.delete(pod)
 
 

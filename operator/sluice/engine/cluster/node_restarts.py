@@ -3,10 +3,11 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
+from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.eviction_lock import block_evictions
 from sluice.engine.cluster.failover.sick_leader_stops import check_stop_again, stop_sick_leader
-from sluice.engine.cluster.node_requests import decide_requested_restart, delete_requested_pod
+from sluice.engine.cluster.node_requests import decide_requested_restart, decide_single_restart, delete_requested_pod
 from sluice.engine.cluster.nodes import delete_unused_files
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.status import PHASES
@@ -25,12 +26,12 @@ async def restart_next_node(
 ) -> NodeDecision:
     """Take the next step of an upgrade or a rolling restart, or else restart a node on request or for its sickness."""
     decided = await _advance_rolling_restart(context, objects, observed, kafka, decide)
-    decided = await _restart_on_request(context, objects, observed, kafka, decided)
+    requested = decide_requested_restart(context, objects, observed, kafka, decided)
+    decided = await _carry_out_request(context, objects, observed, kafka, decided, requested)
     decided = await stop_sick_leader(context, objects, kafka, decided)
     cluster = objects.cluster
     if decided.makes_progress:
-        progress: dict[Labels, float] = {(cluster.namespace, cluster.name): context.clock().timestamp()}
-        context.metrics.replace(cluster.key, context.metrics.roll_progress, progress)
+        export_progress(context, cluster)
     match decided.step:
         case RecordUpgrade(status=changed, message=message, warning=warning) if message:
             # The status write at the end stores the record, and the next reconciliation relies on it.
@@ -39,6 +40,12 @@ async def restart_next_node(
         case NodesUpToDate() if not decided.view.stale:
             await delete_unused_files(objects, observed.desired.stateful_sets.values())
     return decided
+
+
+def export_progress(context: Context, cluster: Cluster) -> None:
+    """Show that a rolling restart, an upgrade or a trial isn't stuck."""
+    progress: dict[Labels, float] = {(cluster.namespace, cluster.name): context.clock().timestamp()}
+    context.metrics.replace(cluster.key, context.metrics.roll_progress, progress)
 
 
 async def _advance_rolling_restart(
@@ -71,10 +78,33 @@ async def _advance_rolling_restart(
     return deferred
 
 
-async def _restart_on_request(
-    context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
+async def restart_single_node(
+    context: Context,
+    objects: ClusterObjects,
+    observed: ObservedCluster,
+    kafka: KafkaView,
+    decided: NodeDecision,
+    node_id: int,
+    why: str,
+) -> tuple[NodeDecision, str]:
+    """Restart a node for a trial if that is safe. Return what was done, and why the restart has to wait, if it does."""
+    if decided.is_requested:
+        return decided, "a requested restart goes first"
+    requested = decide_single_restart(
+        context, objects, observed, kafka, replace(decided, request_waits=""), node_id, why
+    )
+    done = await _carry_out_request(context, objects, observed, kafka, decided, requested)
+    return replace(done, request_waits=decided.request_waits), done.request_waits
+
+
+async def _carry_out_request(
+    context: Context,
+    objects: ClusterObjects,
+    observed: ObservedCluster,
+    kafka: KafkaView,
+    decided: NodeDecision,
+    requested: NodeDecision,
 ) -> NodeDecision:
-    requested = decide_requested_restart(context, objects, observed, kafka, decided)
     if not (requested.is_requested and isinstance(requested.step, RestartNode)):
         return requested
     done = await _restart(context, objects, observed, kafka, requested, requested.step)

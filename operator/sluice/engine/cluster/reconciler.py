@@ -78,6 +78,7 @@ from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import readiness_times
+from sluice.engine.cluster.upgrade.settings_trial import SettingsTrials
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.cluster.zones import replace_outdated_first_pods
@@ -129,6 +130,7 @@ class ClusterReconciler:
         self._watches = UpgradeWatches(context, read)
         self._sick_leaders = SickLeaderWatch(context, probing)
         self._sampler = ClientSampler(context, read)
+        self._trials = SettingsTrials(context, read)
         self._pauses = PausesForDrains(context)
         self._recoveries = RecoveryWatches(context.index, context.clock, read_recovery)
         self._strays = StrayFolderCleaner(context)
@@ -190,7 +192,7 @@ class ClusterReconciler:
             if cluster.paused:
                 self._sampler.drop_samples(key)
                 await self._data.pause(cluster)
-                return Outcome()
+                return Outcome(requeue_after=None if await self._trials.interrupt(cluster) else MOVES_AGAIN)
             # A cached cluster whose deletion was missed would create nodes without an owner.
             cluster = await read_fresh(self._context, cluster)
             if cluster.spec.external is None:
@@ -204,11 +206,13 @@ class ClusterReconciler:
             return Outcome(requeue_after=changed.retry_after)
         except UserError as error:
             error.retry_after = READY_AGAIN  # nodes that run must be protected meanwhile
+            await self._trials.interrupt(cluster)
             await self._inventories.refuse(cluster, error.message)
             await self._previews.refuse(cluster, error.message)
             await self._restores.withdraw_unused_key(cluster)
             raise
         except WaitingError:
+            await self._trials.interrupt(cluster)
             await self._restores.withdraw_unused_key(cluster)
             raise
 
@@ -265,6 +269,7 @@ class ClusterReconciler:
 
         decide = partial(self._decide_restart, cluster, objects)
         decided = await restart_next_node(context, objects, observed, kafka, decide)
+        kafka, decided = await self._trials.advance(objects, observed, kafka, decided)
         await start_needed_broker(context, objects, observed.view.nodes, kafka)
         # Repair and move data.
         async with _update_budget(context, objects, observed, kafka, decided):

@@ -178,6 +178,14 @@ class ClusterReport:
         ]
         if self.kafka.votes is not None and self.kafka.votes.waits:
             problems.append(Problem(Reason.WAITING_FOR_NODES, self.kafka.votes.waits, waiting=True))
+        trial = self.kafka.trial.record
+        if trial is not None and trial.phase is UpgradePhase.ROLLED_BACK:
+            message = (
+                f"{trial.what} was tried on broker {trial.broker}, and rolled back: {'; '.join(trial.evidence)}. "
+                "Correct spec.config. To try the same limits again, run kubectl sluice upgrade retry. If you intend "
+                "to refuse these clients, run kubectl sluice upgrade accept"
+            )
+            problems.append(Problem(Reason.UPGRADE_ROLLED_BACK, message))
         view = self.decided.view
         if view.upgrade is None or not view.rolled_back:
             return problems
@@ -205,6 +213,9 @@ class ClusterReport:
                 "the nodes are running, but the controllers haven't formed their initial quorum yet"
             )
 
+        if trial := self._describe_trial():
+            return trial
+
         running = len(self.decided.view.running)
         parts = [f"{format_count(running, 'node', 'run')} Kafka {identity.version}", *deferred]
         drained = [node.name for node in self.nodes if node.id in self.drained]
@@ -230,6 +241,16 @@ class ClusterReport:
                 # The next reconciliation follows at once, and acts on the record.
                 reason = Reason.UPGRADING if phase_reason is Reason.ROLLING else phase_reason
                 return reason, message or f"{self._describe_remaining()}{suffix}"
+        return None
+
+    def _describe_trial(self) -> tuple[Reason, str] | None:
+        """Reason and message of a trial of tightened limits, if one is running or is about to begin."""
+        record, message = self.kafka.trial.record, self.kafka.trial.message
+        if record is not None and record.is_open:
+            details = "; ".join(record.evidence) or message or "waiting for Kafka"
+            return PHASES[record.phase], f"trying {record.what} on one broker: {details}"
+        if self.kafka.tightened and (record is None or record.phase is not UpgradePhase.ROLLED_BACK):
+            return Reason.UPGRADING, f"Sluice is about to try {', '.join(self.kafka.tightened)} on one broker"
         return None
 
     def _list_unready_nodes(self) -> list[str]:
@@ -290,7 +311,7 @@ class ClusterReport:
         view = self.decided.view
         if view.stale and not view.rolled_back and not isinstance(self.decided.step, DeferRestarts):
             return True  # a rolling restart is in progress
-        if self.kafka.unreachable or self.decided.cold:
+        if self.kafka.unreachable or self.decided.cold or self._describe_trial():
             return True
         return self.kafka.votes is not None and bool(self.kafka.votes.waits)
 
@@ -448,6 +469,7 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         keys=report.observed.keys.status,
         first_expiry=report.observed.keys.first_expiry,
         upgrade=view.upgrade,
+        settings_trial=kafka.trial.record,
         # The first settings of a new cluster, which has no version yet, change nothing for clients.
         changed_settings={**before.changed_settings, **(kafka.changed_settings if before.version else {})},
         features=list(before.features if kafka.features is None else kafka.features),

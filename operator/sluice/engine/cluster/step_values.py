@@ -17,6 +17,7 @@ from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.manifests.node import Node
+from sluice.plan.cluster.config.settings_in_effect import BrokerSettings
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.cluster.listeners.addresses import Addresses
 from sluice.plan.cluster.listeners.listener_security import ListenerSecurity
@@ -26,6 +27,7 @@ from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealt
 from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.restarts.restart_gate import RestartNode
 from sluice.plan.cluster.upgrade import node_revisions
+from sluice.plan.cluster.upgrade.settings_trial import TrialStep
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription, TopicPartition
@@ -320,6 +322,9 @@ class KafkaView:
         rates: replication throttle rates among the broker defaults: set while replicas are moved.
         misconfigured: brokers that aren't known to use the cluster's settings. They get no replicas.
         changed_settings: the dynamic settings that were changed in this reconciliation, each with the time.
+        settings: the brokers' dynamic settings; None if they weren't read.
+        tightened: the limits that have to pass a trial on one broker first.
+        trial: the latest trial of such limits, and what it is waiting for.
         cordons: brokers on which Kafka places no new partitions.
         warnings: sentences for the Ready condition.
         storage: brokers' disks for the status; None if they weren't measured.
@@ -349,6 +354,9 @@ class KafkaView:
     rates: Mapping[str, str] = field(default_factory=dict)
     misconfigured: frozenset[int] = frozenset()
     changed_settings: Mapping[str, str] = field(default_factory=dict)
+    settings: BrokerSettings | None = None
+    tightened: Mapping[str, str] = field(default_factory=dict)
+    trial: TrialStep = field(default_factory=lambda: TrialStep(None))
     cordons: ObservedCordons = field(default_factory=ObservedCordons)
     warnings: Sequence[str] = ()
     storage: Sequence[BrokerStorage] | None = None
@@ -390,7 +398,7 @@ class NodeDecision:
     Attributes:
         view: the nodes, with the record of the latest upgrade as the step leaves it.
         cold: names of brokers that have just come back, by id: they don't lead partitions until they are warmed up.
-        is_requested: the step is the restart that a user has requested, and no part of an upgrade.
+        is_requested: the step is a restart that a user or a trial has requested, and no part of an upgrade.
         request_waits: why a requested restart has to wait; empty if it doesn't.
         is_unasked: the step is the stop of a sick leader that Sluice makes by itself.
     """

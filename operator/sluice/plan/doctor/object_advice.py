@@ -161,7 +161,8 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.UPGRADE_ROLLED_BACK: Advice(
         Severity.ERROR,
         "the upgrade, until it is retried or the spec changes",
-        "kubectl -n {namespace} get {plural}.sluice.dev {name} -o jsonpath='{{.status.upgrade}}'",
+        "kubectl -n {namespace} get {plural}.sluice.dev {name} "
+        "-o jsonpath='{{.status.upgrade}}{{.status.settingsTrial}}'",
     ),
     Reason.IDENTITY_MISMATCH: Advice(
         Severity.CRITICAL, "every change to the cluster, until its identity and its volumes match"

@@ -38,10 +38,36 @@ async def apply_config(world: World, config: dict[str, str], **spec: Any) -> Con
 
 
 async def test_the_result_names_the_settings_that_were_changed_just_now(world: World) -> None:
-    await apply_config(world, {"message.max.bytes": "2000000"})
-    config = {"max.connections.per.ip": "5", "num.io.threads": "12"}
+    await apply_config(world, {"message.max.bytes": "500000"})
+    config = {"compression.type": "zstd", "num.io.threads": "12"}
     assert (await apply_config(world, config)).changed == {"message.max.bytes", *config}
     assert not (await apply_config(world, config)).changed
+
+
+async def test_a_tightened_limit_waits_for_its_trial_and_holds_up_no_other_setting(world: World) -> None:
+    await apply_config(world, {})
+    result = await apply_config(world, {"max.connections": "50", "message.max.bytes": "2000000"})
+    assert result.tightened == {"max.connections": "50"}
+    assert world.kafka.default_config == {**OURS, "message.max.bytes": "2000000"}
+
+
+async def test_a_new_cluster_gets_its_limits_without_a_trial(world: World) -> None:
+    await apply_config(world, {"max.connections": "50"})
+    assert world.kafka.default_config["max.connections"] == "50"
+
+
+@pytest.mark.parametrize("upgrade", [{"canary": {"soakSeconds": 0}}, {"analysis": {"clients": {"enabled": False}}}])
+async def test_a_limit_gets_no_trial_if_clients_would_not_judge_it(world: World, upgrade: dict[str, Any]) -> None:
+    await apply_config(world, {})
+    await apply_config(world, {"max.connections": "50"}, upgrade=upgrade)
+    assert world.kafka.default_config["max.connections"] == "50"
+
+
+async def test_the_limit_of_a_trial_is_not_taken_for_a_setting_that_somebody_made(world: World) -> None:
+    await apply_config(world, {"max.connections": "50"})
+    world.kafka.set_broker_config({"max.connections": "5", "sluice.trial.max.connections": "true"}, 1)
+    result = await apply_config(world, {"max.connections": "5"})
+    assert (result.problems, result.warnings) == ([], [])
 
 
 async def test_a_shorter_default_waits_for_its_confirmation_and_nothing_else_waits_for_it(world: World) -> None:

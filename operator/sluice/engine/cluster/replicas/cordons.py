@@ -5,12 +5,12 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from sluice.api.body import spec_of
+from sluice.engine.cluster.broker_overrides import remove_through_controllers
 from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
 from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.broker_fencing import ControllerClient
-from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import names
 from sluice.plan.cluster.config.needed_brokers import find_needed_brokers
@@ -26,28 +26,14 @@ UncordonStopped = Callable[[Context, ConnectionSettings, Sequence[str], int], Aw
 async def uncordon_through_controllers(
     context: Context, settings: ConnectionSettings, addresses: Sequence[str], broker: int
 ) -> None:
-    """Remove a stopped broker's cordon. Brokers accept changes only of their own settings, so a controller is asked.
+    """Remove a stopped broker's cordon.
 
     The broker then starts without a cordon. Until it does, the controllers go by its last heartbeat.
 
     Raises:
         KafkaError: none of the controllers is active and answers, or it refuses.
     """
-    tls = (settings.for_controllers or settings).ssl_context() if settings.tls else None
-    failure = KafkaUnreachableError("no controller is active")
-    for address in addresses:
-        try:
-            controller = await ControllerClient.open(
-                address, tls, fence=context.fence, on_request=context.metrics.count_kafka
-            )
-            try:
-                if await controller.remove_broker_settings(broker, list(cordons.LIFT)):
-                    return
-            finally:
-                controller.close()
-        except KafkaUnreachableError as error:
-            failure = error
-    raise failure
+    await remove_through_controllers(context, settings, addresses, broker, list(cordons.LIFT))
 
 
 @dataclass

@@ -88,7 +88,7 @@ def _observe_node(
 
     stale = why_stale(pod or _template_of(stateful_set), wanted)
     # If the pod's deletion is refused, removing the mark of the restart would cause a write in every attempt.
-    is_back = is_ready and stale is None and not _is_restart_requested(objects, node)
+    is_back = is_ready and stale is None and not (pod and is_restart_requested(objects, pod))
     return NodeState(
         id=node.id,
         name=node.name,
@@ -122,9 +122,12 @@ def _is_volume_deleting(objects: ClusterObjects, node: Node) -> bool:
     return claim is not None and "deletionTimestamp" in claim["metadata"]
 
 
-def _is_restart_requested(objects: ClusterObjects, node: Node) -> bool:
-    request = objects.cluster.status.restart
-    return request is not None and request.node == node.id and request.state is NodeRestartState.WAITING
+def is_restart_requested(objects: ClusterObjects, pod: Mapping[str, Any]) -> bool:
+    """Whether a user or a trial is waiting for this pod to go. The next pod has the same name, but another UID."""
+    request, trial = objects.cluster.status.restart, objects.cluster.status.settings_trial
+    is_waiting = request is not None and request.state is NodeRestartState.WAITING
+    uids = [request.pod_uid if request and is_waiting else None, trial.outdated_pod if trial else None]
+    return any(uid == pod["metadata"]["uid"] for uid in uids if uid)
 
 
 def why_stale(pod: Mapping[str, Any] | None, desired: Mapping[str, Any] | None) -> str | None:

@@ -1,11 +1,12 @@
 """Compares the defaults that Kafka has stored for all brokers with the values that each broker really uses."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from sluice.api.reasons import Reason
 from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.config.client_limits import MARKERS
 from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
@@ -36,6 +37,16 @@ class BrokerSettings:
         """The defaults for which brokers have another value of their own, by broker id."""
         return self._find_differences(overridden=True)
 
+    @cached_property
+    def tried(self) -> Mapping[int, set[str]]:
+        """The limits that each broker has for a trial, by broker id."""
+        return {one: {key for key in MARKERS if MARKERS[key] in values} for one, values in self.brokers.items()}
+
+    def has_own_value(self, broker: int, keys: Iterable[str]) -> bool:
+        """Whether any of these keys is set for this broker alone, other than for a trial."""
+        values = self.brokers[broker]
+        return any(values[key].overridden for key in keys if key in values and key not in self.tried[broker])
+
     @property
     def unverified(self) -> frozenset[int]:
         """Brokers that must get no replicas, because they might delete records that the spec wants kept."""
@@ -52,7 +63,7 @@ class BrokerSettings:
     def _find_differences(self, *, overridden: bool) -> dict[int, list[str]]:
         found: dict[int, list[str]] = {}
         for broker, values in sorted(self.brokers.items()):
-            for key in sorted(self.defaults.keys() & values.keys() & DYNAMIC_KEYS):
+            for key in sorted((self.defaults.keys() & values.keys() & DYNAMIC_KEYS) - self.tried[broker]):
                 if values[key].overridden is overridden and not is_same_value(values[key], self.defaults[key]):
                     found.setdefault(broker, []).append(key)
         return found

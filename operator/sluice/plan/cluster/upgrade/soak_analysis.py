@@ -1,6 +1,6 @@
 """The analyses of a soak, applied to an observed upgrade: which brokers and which measurements each of them gets."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial
@@ -18,6 +18,7 @@ from sluice.plan.cluster.upgrade.client_samples import (
     ENOUGH_SAMPLED_SECONDS,
     LONGEST_JUDGED_SECONDS,
     PARTS,
+    ClientSample,
     count_sampled_seconds,
     select_latest,
 )
@@ -136,23 +137,39 @@ def check_clients(
     unchecked = explain_unchecked_clients(record, state.members, policy)
     if unchecked is not None or record.baseline is None:
         return ClientCheck(AnalysisVerdict(AnalysisResult.PASSED, [unchecked] if unchecked else []))
-    fewest = state.samples[-PARTS - 1 :]
-    samples = max(select_latest(state.samples, min(seconds, LONGEST_JUDGED_SECONDS)), fewest, key=len)
+    # Another node's absence can make clients fail, so only the time since its return counts against the change.
+    since = (undisturbed_since(record, state.members) or now).timestamp()
+    brokers, others = find_compared_brokers(state.members)
+    is_paused = record.clients_failing_since is not None
+    inherited = {member.node.id for member in state.members if member.inherited}
+    assess = partial(assess_clients, baseline=record.baseline, upgraded=brokers, unchanged=others, inherited=inherited)
+    check = judge_clients(state.samples, assess, seconds, since=since, is_paused=is_paused)
+    if not check.are_clients_failing:
+        return check
+    why = [*check.verdict.why, *describe_recent_settings(state.settings, now)]
+    return ClientCheck(replace(check.verdict, why=why))
+
+
+def judge_clients(
+    taken: Sequence[ClientSample],
+    assess: Callable[..., AnalysisVerdict],
+    seconds: int,
+    *,
+    since: float = 0,
+    is_paused: bool = False,
+) -> ClientCheck:
+    """Apply ``assess`` to the last ``seconds`` of the samples. Only failures ``since`` that time are conclusive."""
+    fewest = taken[-PARTS - 1 :]
+    samples = max(select_latest(taken, min(seconds, LONGEST_JUDGED_SECONDS)), fewest, key=len)
     enough = min(seconds, ENOUGH_SAMPLED_SECONDS)
     if count_sampled_seconds(samples) < enough:
         return _keep_observing("Sluice hasn't sampled the clients for long enough yet")
 
-    # Another node's absence can make clients fail, so only the time since its return counts against the change.
-    since = (undisturbed_since(record, state.members) or now).timestamp()
     undisturbed = [sample for sample in samples if sample.at >= since - 1]
     is_undisturbed = len(undisturbed) > PARTS and count_sampled_seconds(undisturbed) >= enough
-    brokers, others = find_compared_brokers(state.members)
-    inherited = {member.node.id for member in state.members if member.inherited}
-    assess = partial(assess_clients, baseline=record.baseline, upgraded=brokers, unchanged=others, inherited=inherited)
-    verdict = assess(undisturbed if is_undisturbed else samples, is_paused=record.clients_failing_since is not None)
+    verdict = assess(undisturbed if is_undisturbed else samples, is_paused=is_paused)
     if verdict.result is not AnalysisResult.PASSED and is_undisturbed:
-        why = [*verdict.why, *describe_recent_settings(state.settings, now)]
-        return ClientCheck(replace(verdict, why=why))
+        return ClientCheck(verdict)
     if samples[-1].error:
         return _keep_observing(
             f"the clients' offsets can't be read: {samples[-1].error} (to upgrade without them, set "
