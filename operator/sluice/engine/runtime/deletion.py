@@ -83,15 +83,9 @@ async def _find_duties[ResourceT: AnyResource](
     namespaces = sorted({resource.namespace for resource in resources})
     found = await call_each(namespaces, lambda name: cleanup_duty(context, cluster, name, for_users=for_users))
     answers = dict(zip(namespaces, found, strict=True))
-    duties = {}
-    errors: Errors = {}
-    for resource in resources:
-        answer = answers[resource.namespace]
-        if isinstance(answer, Exception):
-            errors[resource.key] = answer
-        else:
-            duties[resource.key] = answer
-    return duties, errors
+    owed = {resource.key: answers[resource.namespace] for resource in resources}
+    errors: Errors = {key: answer for key, answer in owed.items() if isinstance(answer, Exception)}
+    return {key: answer for key, answer in owed.items() if isinstance(answer, DueCleanup)}, errors
 
 
 def find_deletion_deadline(context: Context, resource: AnyResource) -> datetime:

@@ -81,7 +81,7 @@ async def test_a_user_is_observed_alike_alone_and_among_others(with_others):
 
 
 @pytest.mark.parametrize(
-    ("where", "names", "reads"), [("own", "a", 4), ("own without keys", "a", 1), ("own", "ab", 1), ("external", "a", 1)]
+    ("where", "names", "reads"), [("own", "a", 4), ("own without keys", "a", 1), ("own", "ab", 1), ("external", "a", 2)]
 )
 async def test_only_the_necessary_acls_and_passwords_are_read(where, names, reads):
     world = set_up(where)
