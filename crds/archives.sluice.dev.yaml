@@ -438,11 +438,11 @@ spec:
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a
-                      different Kubernetes node.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which runs the pods on different
+                      Kubernetes nodes.
                   topologySpreadConstraints:
-                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to
-                      spread the pods over zones.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which spreads
+                      the pods over zones and Kubernetes nodes.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:

@@ -254,11 +254,11 @@ spec:
                         affinity:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod
-                            on a different Kubernetes node.
+                          description: Affinity. For Kafka nodes, it replaces Sluice's default, which runs the pods on different
+                            Kubernetes nodes.
                         topologySpreadConstraints:
-                          description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries
-                            to spread the pods over zones.
+                          description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which spreads
+                            the pods over zones and Kubernetes nodes.
                           items:
                             description: Constraint on the spread of pods over Kubernetes nodes.
                             properties:
@@ -1882,11 +1882,11 @@ spec:
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a
-                      different Kubernetes node.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which runs the pods on different
+                      Kubernetes nodes.
                   topologySpreadConstraints:
-                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to
-                      spread the pods over zones.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which spreads
+                      the pods over zones and Kubernetes nodes.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
@@ -3040,11 +3040,8 @@ spec:
                     type: string
                   allowMinInSyncReplicas:
                     additionalProperties:
-                      maxLength: 7
+                      maxLength: 10
                       type: string
-                      x-kubernetes-validations:
-                      - rule: self.matches('^([1-9][0-9]{0,4}|default)$')
-                        message: a value of allowMinInSyncReplicas must be a whole number in quotes, or default
                     description: Confirms changes of `min.insync.replicas` while a leader is sick. Such a change clears the
                       eligible replicas, so no follower can take over from that leader. Each key is a topic's name in Kafka,
                       or `*` for the cluster's default. Each value repeats the new setting, or is `default` if the topic's
