@@ -18,6 +18,7 @@ from sluice.plan.kafka_types import (
     Broker,
     ClusterDescription,
     ConfigValue,
+    LeaderCandidates,
     LogDir,
     LogDirReplica,
     PartitionDescription,
@@ -108,6 +109,13 @@ class PlayedKafka:
             "orders", "id", (PartitionDescription(id=0, leader=leader, leader_epoch=1, replicas=self.placed, isr=isr),)
         )
         return {"orders": orders} if names is None or "orders" in names else {}
+
+    async def describe_all_candidates(self, topics: Iterable[str]) -> dict[TopicPartition, LeaderCandidates]:
+        return {
+            TopicPartition(name, one.id): LeaderCandidates("id", one.leader, one.leader_epoch, one.replicas, one.isr)
+            for name, topic in (await self.describe_topics(list(topics))).items()
+            for one in topic.partitions
+        }
 
     async def each_topic(self, names: Any) -> ResultsByKey[str, TopicDescription]:
         return ResultsByKey({name: topic for name, topic in (await self.describe_topics()).items() if name in names})

@@ -121,7 +121,8 @@ class PublishedCluster(Subject):
         self.spec = _SPEC | fields | {"keys": keys, "networkPolicy": network_policy}
         self.spec["listeners"] = [listener.fields for listener in listeners.values()]
         stored = simulation.get(CLUSTER)["spec"]["listeners"] if simulation.get(CLUSTER) else ()
-        if replaced := [one["name"] for one in stored if previous.get(one["name"]) != listeners.get(one["name"])]:
+        unchanged = {name for name, listener in listeners.items() if previous.get(name) == listener}
+        if replaced := [one["name"] for one in stored if one["name"] not in unchanged]:
             self.spec["allowListenerOutage"] = replaced
         if simulation.apply(*CLUSTER, self.spec) is None:
             simulation.violate("a valid change is accepted", simulation.notices[-1].text)
