@@ -73,7 +73,7 @@ def test_a_rewind_by_a_number_of_offsets_says_that_its_approval_follows_the_stop
 def test_a_group_whose_offsets_expire_in_an_at_most_once_topic_neither_repeats_nor_skips(protection):
     with story("policies", 1) as simulation:
         simulation.lost.lose(delivery="AtMostOnce", protection=protection)
-        assert any("doesn't commit an offset" in one.text for one in simulation.notices)
+        assert not any(change.kind == "offset" and change.after == 5 for change in simulation.kafka.journal)
 
 
 @pytest.mark.parametrize("protection", ["none", "snapshots"])

@@ -99,7 +99,6 @@ class WindowJournal:
                 try:
                     missed += await self._saved.restore(window, snapshot)
                 except UserError as error:
-                    self._context.events.publish(window, "Warning", error.reason, error.message)
                     missed.append(error.message)
         return len(snapshots), missed
 
