@@ -5103,7 +5103,7 @@ spec:
                   phase:
                     description: '`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn''t retried until the spec changes),
                       `Reverted` (the change was removed from the spec), or `Complete`.'
-                    enum:
+                    enum: &id039
                     - Progressing
                     - RollingBack
                     - RolledBack
@@ -5261,7 +5261,7 @@ spec:
                               description: How well clients would test this broker. Sluice prefers the broker with the highest
                                 rank as the canary.
                               format: int64
-                          required:
+                          required: &id040
                           - id
                           type: object
                         type: array
@@ -5281,7 +5281,7 @@ spec:
                                 type: integer
                                 format: int64
                               type: array
-                          required:
+                          required: &id041
                           - topic
                           - partitions
                           type: object
@@ -5327,6 +5327,135 @@ spec:
                 - phase
                 - target
                 - what
+                - startedAt
+                type: object
+              settingsTrial:
+                description: Status of the latest trial of tightened limits on one broker.
+                properties:
+                  phase:
+                    description: '`Progressing`, `RollingBack`, `RolledBack` (the values aren''t tried again until they change),
+                      `Reverted` (the values have changed, or the trial was interrupted and begins again), or `Complete`.'
+                    enum: *id039
+                    type: string
+                  values:
+                    additionalProperties:
+                      type: string
+                    description: The limits that are tried. A limit that was removed from `spec.config` has Kafka's default.
+                    type: object
+                  startedAt:
+                    description: When the trial started.
+                    type: string
+                  endedAt:
+                    type: string
+                    description: When the trial ended.
+                  broker:
+                    type: integer
+                    description: The broker that gets the limits first. Not set until the clients have been sampled.
+                    format: int64
+                  baseline:
+                    description: The clients' behavior before the trial.
+                    properties:
+                      latencyMillis:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median latency of the probe before the upgrade, by operation.
+                        type: object
+                      busyPercent:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median percentage of time that request handlers were busy, by node role.
+                        type: object
+                      gcPercent:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median percentage of time spent in garbage collection, by node role.
+                        type: object
+                      sampledAt:
+                        type: string
+                        description: When Sluice sampled the nodes and their clients.
+                      nodes:
+                        description: Measurements of each node.
+                        items:
+                          description: Measurements of one node before its upgrade.
+                          properties:
+                            id:
+                              description: Kafka's node id.
+                              type: integer
+                              format: int64
+                            latencyMillis:
+                              additionalProperties:
+                                type: integer
+                                format: int64
+                              description: Median latency of the probe through this broker, by operation.
+                              type: object
+                            busyPercent:
+                              type: integer
+                              description: Percentage of time that request handlers were busy.
+                              format: int64
+                            gcPercent:
+                              type: integer
+                              description: Percentage of time spent in garbage collection.
+                              format: int64
+                            failuresPerHour:
+                              additionalProperties:
+                                type: integer
+                                format: int64
+                              type: object
+                              description: Failed logins, closed connections and error responses of the broker's clients in
+                                an hour, by listener or request. Not set if the broker's counters weren't read.
+                            canaryRank:
+                              type: integer
+                              description: How well clients would test this broker. Sluice prefers the broker with the highest
+                                rank as the canary.
+                              format: int64
+                          required: *id040
+                          type: object
+                        type: array
+                      steadyOffsets:
+                        items:
+                          description: Offsets in one topic that have grown in every sample.
+                          properties:
+                            topic:
+                              description: The topic.
+                              type: string
+                            group:
+                              type: string
+                              description: The consumer group that commits the offsets. Not set for the topic's end offsets.
+                            partitions:
+                              description: Numbers of the partitions.
+                              items:
+                                type: integer
+                                format: int64
+                              type: array
+                          required: *id041
+                          type: object
+                        type: array
+                        description: The offsets that Sluice expects to keep growing. Not set if the clients weren't sampled.
+                    type: object
+                  podUid:
+                    type: string
+                    description: The broker's pod at the time when the limits took effect.
+                  soakSince:
+                    type: string
+                    description: Since when the broker serves clients with the limits.
+                  clients:
+                    type: string
+                    description: Which clients have tested the limits, if the trial passed.
+                  evidence:
+                    description: Why the limits were rolled back.
+                    items:
+                      type: string
+                    type: array
+                  retry:
+                    type: string
+                    description: Value of the annotation `sluice.dev/upgrade-retry` when the trial started. Setting another
+                      value retries the trial.
+                required:
+                - phase
+                - values
                 - startedAt
                 type: object
               changedSettings:

@@ -733,7 +733,8 @@ spec:
                 description: Value of `sluice.dev/revoke` for which tokens are being revoked. Present only until every broker
                   has confirmed the revocation.
               principals:
-                description: 'On an external cluster with `spec.keys`: the principals that have this User''s ACLs and quotas.'
+                description: 'On an external cluster, with `spec.keys` or after a revocation: the principals that have this
+                  User''s ACLs and quotas.'
                 items:
                   type: string
                 type: array
