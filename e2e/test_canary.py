@@ -6,6 +6,7 @@ import pytest
 
 from harness.canary.bad_changes import KEYED_PRODUCER, SICK_CANARY
 from harness.canary.case import Case
+from harness.canary.limits import HARMFUL_LIMITS
 from harness.canary.trial import Findings, Trial, create_cluster
 from harness.local_kubernetes.provider import choose
 from harness.scenarios.environment import Environment
@@ -43,3 +44,16 @@ def test_a_canary_that_rejects_its_followers_is_rolled_back_without_losing_a_rec
     if choose().name != "embedded":
         pytest.skip("only the embedded Kubernetes cluster lets a test change the network of a pod")
     _roll_back(SICK_CANARY, space, environment, tmp_path)
+
+
+def test_a_size_limit_that_refuses_a_producer_is_taken_back_at_one_broker(
+    space: Kubectl, environment: Environment, tmp_path: Path
+) -> None:
+    """The case reports a problem if another broker refuses a write, or if the outage lasts over two minutes."""
+    findings = Trial(create_cluster(space, environment.node_address), tmp_path).run(HARMFUL_LIMITS[0].play)
+    print(*findings.timeline, sep="\n")
+    assert findings.problems == []
+    assert findings.not_measured is None
+    assert "MESSAGE_TOO_LARGE" in " ".join(findings.upgrades[0]["evidence"])
+    assert findings.stops == []
+    assert findings.lost == 0

@@ -104,7 +104,7 @@ async def cluster(tmp_path):
 def make_cluster(config):
     index, meta = Index(), {"namespace": "here", "name": "demo", "uid": "1", "resourceVersion": "1", "generation": 1}
     meta["creationTimestamp"] = "2026-01-01T00:00:00Z"
-    spec = {"nodePools": [POOL], "config": config}
+    spec = {"nodePools": [POOL], "config": config, "upgrade": {"canary": {"soakSeconds": 0}}}
     index.put({"apiVersion": API_VERSION, "kind": "MessagingCluster", "metadata": meta, "spec": spec})
     return index.resource(Key("MessagingCluster", "here", "demo"))
 

@@ -72,7 +72,7 @@ class TestObjects:
             for one in diagnose_object(make_object(kind, reason), NOW):
                 assert one.blocks
                 assert one.next.startswith("kubectl ")
-                assert "{" not in one.next.replace("{.status.upgrade}", "")
+                assert "{" not in one.next.replace("{.status.upgrade}{.status.settingsTrial}", "")
                 assert one.since == datetime(2026, 11, 25, 10, tzinfo=UTC)
 
     def test_reasons_that_only_objects_that_are_well_have_need_no_advice(self) -> None:
