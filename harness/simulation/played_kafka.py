@@ -112,7 +112,9 @@ class PlayedKafka:
 
     async def describe_all_candidates(self, topics: Iterable[str]) -> dict[TopicPartition, LeaderCandidates]:
         return {
-            TopicPartition(name, one.id): LeaderCandidates("id", one.leader, one.leader_epoch, one.replicas, one.isr)
+            TopicPartition(name, one.id): LeaderCandidates(
+                topic_id=topic.id, leader=one.leader, leader_epoch=one.leader_epoch, replicas=one.replicas, isr=one.isr
+            )
             for name, topic in (await self.describe_topics(list(topics))).items()
             for one in topic.partitions
         }
