@@ -64,3 +64,10 @@ def test_a_limit_that_comes_with_a_static_change_is_tried_after_the_upgrade():
     with story("operations", 1) as simulation:
         simulation.limits.tighten_with_upgrade(limit="size")
         assert simulation.cluster.read_upgrade()["phase"] == "Complete"
+
+
+@pytest.mark.parametrize(("limit", "is_blamed"), [("size", False), ("connections", True)])
+def test_only_a_limit_on_connections_is_blamed_for_a_broker_that_stops_responding(limit, is_blamed):
+    with story("operations", 1) as simulation:
+        simulation.limits.lose_tried_broker(limit=limit)
+        assert ("UpgradeRolledBack" in _list_reasons(simulation, "event")) == is_blamed

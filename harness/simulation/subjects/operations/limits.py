@@ -128,6 +128,21 @@ class Limits(Subject):
         self._end()
 
     @action(1, is_epilogue=True, limit=LIMITS)
+    def lose_tried_broker(self, limit):
+        """The broker stops responding, as it does if a limit on connections locks Sluice out."""
+        cluster = self._cluster
+        self._begin()
+        self._tighten(limit, is_harmful=True)
+        self._watch("a tightened limit goes to one broker", lambda: self.read_trial().get("soakSince"))
+        broker = cluster.nodes.processes[self.read_trial()["broker"]]
+        self.simulation.outages.note_failure(broker.id)
+        cluster.nodes.hang(broker.id)
+        promise = "a limit is taken back even if its broker doesn't respond"
+        self._watch(promise, lambda: not self._list_overrides(), _LONGEST_OUTAGE)
+        cluster.nodes.wake(broker)
+        self._end()
+
+    @action(1, is_epilogue=True, limit=LIMITS)
     def tighten_with_upgrade(self, limit):
         cluster = self._cluster
         self._begin()

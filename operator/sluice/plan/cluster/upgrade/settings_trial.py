@@ -90,6 +90,9 @@ def list_trial_disturbances(record: SettingsTrial, state: ObservedTrial) -> list
     """The circumstances in which clients can't judge the limits. A broker's restart for the trial isn't one."""
     members = [one for one in state.members if not (record.outdated_pod and one.node.id == record.broker)]
     disturbances = list_disturbances(members, state.kafka)
+    _, brokers = find_compared_brokers(members)
+    if state.kafka is not None:
+        disturbances += [f"Kafka has fenced broker {broker}" for broker in sorted(brokers - state.kafka.brokers)]
     if record.broker is not None and record.broker not in find_compared_brokers(state.members)[1]:
         disturbances.append(f"broker {record.broker} no longer serves clients")
     return disturbances
@@ -113,10 +116,10 @@ def _progress(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now:
     if disturbances:
         return end_trial(record, UpgradePhase.REVERTED, disturbances, now)
     tried = state.settings.tried.get(record.broker) if state.settings else None
-    if record.pod_uid is None and tried == record.values.keys():
+    if record.pod_uid is None and tried == set(record.values):
         record = record.model_copy(update={"pod_uid": state.pod_uid})
         return TrialStep(record, f"broker {record.broker} has got the limits")
-    if record.pod_uid is not None and tried is not None and tried != record.values.keys():
+    if record.pod_uid is not None and tried is not None and tried != set(record.values):
         return end_trial(record, UpgradePhase.REVERTED, f"broker {record.broker} has lost the limits", now)
     canary = next(member for member in state.members if member.node.id == record.broker)
     return _watch_broker(record, canary, state, policy, now) or _soak(
