@@ -66,6 +66,9 @@ async def test_a_user_that_goes_with_its_cluster_leaves_the_command_in_an_event(
     world.kafka.unreachable = True
     world.delete(CLUSTER)
     world.delete(SHOP)
+    await world.reconcile(CLUSTER)
+    await run_for(world, 120)
+    await world.reconcile(CLUSTER)
     await run_for(world)
     assert not world.exists(SHOP)
     assert world.find_events("LimitKept")[0].endswith(COMMAND)
