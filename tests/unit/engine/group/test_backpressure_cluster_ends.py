@@ -69,7 +69,7 @@ async def test_a_user_that_goes_with_its_cluster_leaves_the_command_in_an_event(
     await world.reconcile(CLUSTER)
     await run_for(world, 120)
     await world.reconcile(CLUSTER)
-    await run_for(world)
+    await run_for(world, 30)
     assert not world.exists(SHOP)
     assert world.find_events("LimitKept")[0].endswith(COMMAND)
 
