@@ -14,10 +14,10 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from harness.simulation.kafka import Acl
 from harness.simulation.kafka.errors import RefusalError
 from harness.simulation.obstacles import QUOTA, build_pending_status, tell_creation
 from harness.simulation.simulation import OPERATOR_PRINCIPAL
+from harness.simulation.subjects.own_cluster.login_uses import LoginUseReports
 from harness.simulation.subjects.users.credentials import read_secret
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.tls_handshake import Handshake
@@ -77,10 +77,11 @@ class PlayedNodes:
         self.loaded, self.connected = {}, list
         self.properties, self.with_new_classes = {}, set()
         self.obstacle = self.approval = None
-        self._running, self._last_use = {}, {}
+        self._running = {}
         kafka.authorizer, kafka.super_users = True, {OPERATOR_PRINCIPAL}
         kafka.trusts = lambda pem: any(self.accepts(files["cluster-ca.pem"], pem) for files in self.loaded.values())
-        self._answer, kafka.answer = kafka.answer, self._answer_as_image
+        self._answer = LoginUseReports(kafka, lambda: self.connected()).answer  # noqa: PLW0108 - subjects replace it
+        kafka.answer = self._answer_as_image
         kafka.check_broker_config = self._load_classes
 
     def accepts(self, truststore, keystore):
@@ -264,33 +265,13 @@ class PlayedNodes:
             self.loaded[node] = new
 
     def _answer_as_image(self, request, version, principal, node):
-        """A change of a broker's configuration reloads its files, and ``LoginUse:`` has the use of logins."""
-        kafka = self._kafka
+        """A change of a broker's configuration reloads its files."""
         principal = OPERATOR_PRINCIPAL if principal == "User:sluice-operator" else principal  # as checks know it
         if request.name.startswith("IncrementalAlterConfigs") and not request.validate_only:
             for resource in request.resources:
                 if resource.resource_type == 4 and resource.resource_name:
                     self._reload(int(resource.resource_name))
-        asked = getattr(request, "principal_filter", None) or ""
-        if not asked.startswith("LoginUse:"):
-            return self._answer(request, version, principal, node)
-        stored, kafka.acls = kafka.acls, list(self._list_uses(asked, node))
-        try:
-            return self._answer(request, version, principal, node)
-        finally:
-            kafka.acls = stored
-
-    def _list_uses(self, asked, node):
-        """A broker knows only the connections since its start."""
-        now, connected, started = self._kafka.now(), self.connected(), self._kafka.brokers[node].started
-        for acl in self._kafka.acls:
-            if acl.principal == asked.replace("LoginUse:", "Login:"):
-                seen = self._last_use.setdefault(acl.name, {"": now})
-                seen |= {address: now for login, address in connected if login == acl.name}
-                clients = {address: time for address, time in seen.items() if address and time >= started}
-                for address, time in (clients or {"": max(seen[""], started)}).items():
-                    host = f"{int((now - time) * 1000)} {address}".strip()
-                    yield Acl("User", acl.name, "Literal", asked, host, "Describe", "Allow")
+        return self._answer(request, version, principal, node)
 
 
 def _read_image(pod):

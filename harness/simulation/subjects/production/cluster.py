@@ -9,6 +9,7 @@ from harness.simulation.simulation import OPERATOR_PRINCIPAL
 from harness.simulation.subject import Subject, action, to_seconds
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.own_cluster.cluster import prepare_for_own_nodes
+from harness.simulation.subjects.own_cluster.login_uses import LoginUseReports
 from harness.simulation.subjects.production.controllers import play_controllers
 from harness.simulation.subjects.production.image import PlayedImage
 from harness.simulation.subjects.production.layout import Layout
@@ -69,7 +70,7 @@ class ProductionCluster(Subject):
         simulation.keep(play_controllers(kafka, self.nodes))
         kafka.copies_slowly = kafka.catches_up_slowly = kafka.authorizer = True
         kafka.super_users = {OPERATOR_PRINCIPAL}
-        answer = kafka.answer
+        answer = LoginUseReports(kafka).answer
         kafka.answer = lambda request, version, _, node: answer(request, version, OPERATOR_PRINCIPAL, node)
         kafka.before_request = server.before_read = server.before_write = self._add_hooks(kafka.before_request)
         simulation.keep(patch.object(startup, "ClusterReconciler", self._build_reconciler))
