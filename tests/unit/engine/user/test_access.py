@@ -307,7 +307,8 @@ async def test_a_request_from_before_the_cluster_had_keys_is_never_carried_out(w
     put_cluster(world, where, keys=None)
     first = await apply_user(world, **SPEC)
     annotate_user(world, "paused", str(paused).lower())
-    annotate_user(world, "revoke")
+    if where == "own":  # on an external cluster, a revocation needs no keys
+        annotate_user(world, "revoke")
     annotate_user(world, "rotate")
     await reconcile_user(world)
     put_cluster(world, where)
@@ -320,6 +321,19 @@ async def test_a_request_from_before_the_cluster_had_keys_is_never_carried_out(w
     annotate_user(world, "revoke", "2")
     await reconcile_user(world)
     assert not works(world, first)
+
+
+@pytest.mark.parametrize("paused", [False, True])
+async def test_a_revocation_on_an_external_cluster_does_not_wait_for_keys(paused: bool) -> None:
+    world = make_external_world()
+    put_cluster(world, "external", keys=None)
+    leaked = await apply_user(world, **SPEC)
+    annotate_user(world, "paused", str(paused).lower())
+    annotate_user(world, "revoke")
+
+    await reconcile_user(world)
+
+    assert not works(world, leaked)
 
 
 async def test_a_request_waits_while_the_nodes_restart_for_keys() -> None:
