@@ -50,17 +50,19 @@ def person(space: Kubectl, name: str, folder: Path) -> Kubectl:
 def test_a_replay_starts_after_two_approvals_and_its_credentials_are_removed_afterwards(
     solo: KafkaCluster, space: Kubectl, tmp_path: Path
 ) -> None:
-    auditor = of_guide("User")
+    home, auditor = solo.space, of_guide("User")  # only Users in the cluster's namespace may read the audit log
     auditor["spec"]["clusterRef"] = solo.reference
+    home.apply(auditor)
     february = objects.topic(FEBRUARY, solo.reference, replayPolicy={"approvals": 2})
-    space.apply([objects.topic(FLIGHTS, solo.reference), february, auditor])
+    space.apply([objects.topic(FLIGHTS, solo.reference), february])
     ann, bob = (person(space, name, tmp_path) for name in ("ann", "bob"))
     as_accounts = [f"--serviceaccount={space.namespace}:{name}" for name in ("ann", "bob")]
     space.run("create", "rolebinding", "developers", "--clusterrole=edit", as_accounts[0], "--user=dee")
     approvers = ["--group=replay-approvers", *as_accounts]
     space.run("create", "rolebinding", "replay-approvers", "--clusterrole=sluice-replay-approver", *approvers)
-    for kind, name in (("topic", FLIGHTS), ("topic", FEBRUARY), ("user.sluice.dev", "auditor")):
-        space.wait_ready(kind, name)
+    for name in (FLIGHTS, FEBRUARY):
+        space.wait_ready("topic", name)
+    home.wait_ready("user.sluice.dev", "auditor")
     solo.produce(FLIGHTS, numbered(500))
 
     cluster = f"--cluster={solo.space.namespace}/{solo.name}"
@@ -83,7 +85,7 @@ def test_a_replay_starts_after_two_approvals_and_its_credentials_are_removed_aft
         space.run(*by_annotation, approval, f"--as={name}", "--as-group=replay-approvers")
     secret = credentials(space, "february")
     assert "Completed, 500 records" in ann.run("sluice", "replay", "watch", "february", timeout=PATIENCE)
-    space.apply(audit_job())  # it runs beside what is looked at first
+    home.apply(audit_job())  # it runs beside what is looked at first
     assert len(solo.read(FEBRUARY)) == 500
 
     space.wait_gone("secret", secret["metadata"]["name"])
@@ -96,13 +98,13 @@ def test_a_replay_starts_after_two_approvals_and_its_credentials_are_removed_aft
     asked_by = f"system:serviceaccount:{space.namespace}:ann"
     approved_by = ["bob", "cem"]
     config = tmp_path / "librdkafka.json"
-    config.write_text(json.dumps(solo.client("auditor", space=space)))
+    config.write_text(json.dumps(solo.client("auditor")))
     report = ann.run("sluice", "replay", "report", "february", f"--config={config}")
     told = [f"Approved: {name} approved plan {plan}" for name in approved_by]
     assert [line.partition("  ")[2] for line in report.splitlines() if "  Approved: " in line] == told
 
-    space.wait("job", "audit", lambda body: condition(body, "Complete").get("status") == "True")
-    facts = [json.loads(line) for line in space.run("logs", "job/audit").splitlines()]
+    home.wait("job", "audit", lambda body: condition(body, "Complete").get("status") == "True")
+    facts = [json.loads(line) for line in home.run("logs", "job/audit").splitlines()]
     assert [
         (fact["fact"], fact.get("by", fact.get("requestedBy")))
         for fact in facts

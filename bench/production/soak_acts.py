@@ -28,6 +28,7 @@ from harness.scenarios.environment import METRICS_PORT, SYSTEM_NAMESPACE
 from harness.scenarios.kubectl import Body, condition, summary
 from harness.waiting import PATIENCE
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
+from sluice.kube.port_forward import fetch_pod_page
 from sluice.tls_trust import create_client_context
 
 _FROZEN_SECONDS: Final = 40.0
@@ -319,8 +320,8 @@ async def _signal_broker(scene: Scene, signal: str) -> None:
 
 async def _count_probe_errors(scene: Scene) -> float:
     pod = scene.operator_pod["metadata"]["name"]
-    path = f"/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods/{pod}:{METRICS_PORT}/proxy/metrics"
-    families = text_string_to_metric_families(await retry(lambda: scene.space.kube.page(path)))
+    page = await retry(lambda: fetch_pod_page(scene.space.kube, SYSTEM_NAMESPACE, pod, METRICS_PORT, "/metrics"))
+    families = text_string_to_metric_families(page)
     return sum(
         sample.value
         for family in families
