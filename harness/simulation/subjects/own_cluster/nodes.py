@@ -80,7 +80,7 @@ class PlayedNodes:
         self._running = {}
         kafka.authorizer, kafka.super_users = True, {OPERATOR_PRINCIPAL}
         kafka.trusts = lambda pem: any(self.accepts(files["cluster-ca.pem"], pem) for files in self.loaded.values())
-        self._answer = LoginUseReports(kafka, lambda: self.connected()).answer  # noqa: PLW0108 - subjects replace it
+        self._answer = LoginUseReports(kafka, lambda: self.connected()).answer
         kafka.answer = self._answer_as_image
         kafka.check_broker_config = self._load_classes
 
