@@ -49,7 +49,8 @@ async def test_what_merely_carries_the_clusters_label_is_not_taken_for_its_own(w
 
 
 async def test_secrets_are_read_one_by_one_only_if_the_list_lacks_them(world: World) -> None:
-    own = ["identity", "cluster-ca", "clients-issuer", "ca-cert", "operator", "node-certificates"]
+    own = ["identity", "ca-cert", "operator", "node-certificates"]
+    own += ["cluster-ca", "quorum-ca", "cluster-issuer", "clients-issuer"]
     bodies = (
         *(make_object("Secret", f"demo-{name}", OURS) for name in own),
         make_object("Secret", "demo-clients-ca"),
