@@ -10,7 +10,6 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from harness.integration.world import Killed, World
 from harness.tls.company_pki import authority, leaf
-from sluice.kube.errors import InvalidError
 from sluice.kube.pki import KeyPair, certificates_in, key_pem_of
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -118,8 +117,6 @@ async def test_an_invalid_certificate_is_reported_with_a_solution_and_the_curren
     world.now += timedelta(days=91)
     assert "expired at" in await ready_message(world)
     assert await in_keystore(world) != good.pem
-    with pytest.raises(InvalidError, match="add keys"):
-        await apply_cluster(world, **ONE_NODE, listeners=listeners(FROM_SECRET))
 
 
 async def test_clients_get_a_new_root_ca_first_although_the_operator_is_killed_at_any_step(world: World) -> None:

@@ -95,7 +95,8 @@ async def test_fields_removed_from_the_template_are_removed_from_the_pods(world:
         assert spec.get("serviceAccountName", "default") == "default"
         assert len(spec["containers"]) == 1
         assert "initContainers" not in spec
-        assert {volume["name"] for volume in spec["volumes"]} == {"config", "data", "identity", "tls", "tmp"}
+        volumes = {volume["name"] for volume in spec["volumes"]}
+        assert volumes == {"config", "data", "identity", "sluice-listeners", "tls", "tmp"}
         assert {one["name"] for one in container_of(pod, "kafka")["env"]} - {"SLUICE_RACK"} == {
             "KAFKA_HEAP_OPTS",
             "NODE_ID",
