@@ -7,7 +7,7 @@ import asyncio
 from typing import Final
 
 from sluice.api.body import MutableBody
-from sluice.api.objects import key_of
+from sluice.api.objects import Key, key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError, KubeError
@@ -28,27 +28,31 @@ class DeletionPolicyGuard:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._writing = asyncio.Lock()
+        self._retaining: dict[Key, str] | None = None
 
-    async def sync(self) -> KubeError | None:
+    async def sync(self, *, reads_claims: bool = False) -> KubeError | None:
         """Write the admission policy if it differs, or delete it if nothing is held or protected.
 
+        Every cluster's holds call this twice a minute, so claims are listed again only with ``reads_claims``.
         Returns Kubernetes' error instead of raising it, because Kafka can keep records without this policy.
         """
         try:
-            await self._write_policy()
+            await self._write_policy(reads_claims=reads_claims)
         except KubeError as error:
             return error
         return None
 
-    async def _write_policy(self) -> None:
+    async def _write_policy(self, *, reads_claims: bool) -> None:
         settings = self._context.settings
         kube = self._context.kube
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
-            claims = await self._list_claims()
+            # Clusters are read first: one with deletionPolicy: Delete may vanish after its claims were listed.
             clusters = self._context.index.list("MessagingCluster")
+            if reads_claims or self._retaining is None:
+                self._retaining = find_retaining(await self._list_claims(), clusters)
             holds = (body for body in self._context.index.list("RetentionHold") if not self._is_stuck(body))
-            if messages := find_retaining(claims, clusters) | find_protected(clusters) | find_hold_protected(holds):
+            if messages := self._retaining | find_protected(clusters) | find_hold_protected(holds):
                 await kube.ensure(hold_policy(name, messages))
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)

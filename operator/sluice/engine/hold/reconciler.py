@@ -116,7 +116,7 @@ class RetentionHoldReconciler:
         """Update the policy after holds have vanished: their cluster may be gone, or their finalizer was removed."""
         for key in gone:
             self._lanes.pop(key, None)
-        error = await self._policy_guard.sync() if gone else None
+        error = await self._policy_guard.sync(reads_claims=POLICY in gone) if gone else None
         return {} if error is None else dict.fromkeys(gone, error)
 
     async def _finalize(self, cluster: Key, leaving: Sequence[RetentionHold]) -> Results:

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from harness.simulated_engine.world import CLUSTER, World
+from harness.simulated_engine.world import CLUSTER, World, spy_on
 from sluice.api.objects import Key
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
 from sluice.kube.errors import ForbiddenError
-from sluice.plan.hold.deletion_guard import find_hold_protected, find_protected
-from tests.unit.engine.hold.holds import put_hold, read_protected_objects, release
+from sluice.plan.hold.deletion_guard import POLICY, find_hold_protected, find_protected
+from tests.unit.engine.hold.holds import make_hold_world, put_hold, read_protected_objects, release
 
 HELD = {"topics": [{"name": "orders", "cleanupPolicy": "delete", "overridden": False}]}
 
@@ -140,3 +140,40 @@ async def test_a_watched_namespace_that_is_gone_does_not_end_the_protection_of_t
 
     monkeypatch.setattr(world.context.kube, "list", list_with_roles)
     assert DELETE_CLAIMS in await sync(world)
+
+
+async def test_the_checks_of_a_hold_keep_volumes_protected_without_listing_them_again():
+    world = make_hold_world()
+    put_claim(world, "data")
+    hold = put_hold(world)
+    await world.reconcile(hold)
+    listing = spy_on(world.context.kube, "list")
+
+    await world.reconcile(hold)
+
+    assert "PersistentVolumeClaim" not in str(listing.call_args_list)
+    assert "Namespace data can't be deleted" in read_protected_objects(world)
+
+
+async def test_the_event_of_a_new_volume_protects_its_namespace():
+    world = make_hold_world()
+    await world.reconcile(put_hold(world))
+    put_claim(world, "data")
+
+    await world.reconcile(POLICY)
+
+    assert "Namespace data can't be deleted" in read_protected_objects(world)
+
+
+async def test_a_cluster_with_delete_that_vanishes_during_a_sync_leaves_no_refusal(world):
+    put_own_cluster(world, "Delete")
+    put_claim(world)
+
+    def finish_deletion(_):
+        world.kubernetes.after_request = None
+        world.kubernetes.delete("PersistentVolumeClaim", "kafka", "data")
+        world.delete(Key("MessagingCluster", "kafka", "own"))
+
+    world.kubernetes.after_request = finish_deletion
+
+    assert await sync(world) == ""
