@@ -17,16 +17,12 @@ async def check_sharing(kube: Kube, body: Body, old: Body | None) -> list[str]:
     why = explain_new_sharing(body, old)
     if why is None or old is not None or "external" in spec_of(body):
         return [why] if why else []
+    namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
     try:
         async with asyncio.timeout(_SECONDS):
-            has_existed = await _has_existed(kube, body["metadata"]["namespace"], body["metadata"]["name"])
+            claims = await kube.list("v1", "PersistentVolumeClaim", namespace, {labels.CLUSTER: name})
+            # After the loss of a namespace, only its Secrets are restored first.
+            identity = await kube.get("v1", "Secret", namespace, names.identity_secret(name))
     except KubeError, TimeoutError:
         return []  # It may be a recovery, and the cluster's condition reports the missing entries.
-    return [] if has_existed else [why]
-
-
-async def _has_existed(kube: Kube, namespace: str, name: str) -> bool:
-    """Whether claims or the identity remain. After the loss of a namespace, only its Secrets are restored first."""
-    claims = await kube.list("v1", "PersistentVolumeClaim", namespace, {labels.CLUSTER: name})
-    identity = await kube.get("v1", "Secret", namespace, names.identity_secret(name))
-    return any(body and "deletionTimestamp" not in body["metadata"] for body in (*claims, identity))
+    return [] if any(left and "deletionTimestamp" not in left["metadata"] for left in (*claims, identity)) else [why]

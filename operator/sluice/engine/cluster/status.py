@@ -394,12 +394,9 @@ def complete_status(
     restore = restore or RestoreResult(cluster.status.restore, conditions=recall_remaining_keys(cluster))
     closure = closure or ClusterClosure(is_demoted=was_demoted(cluster))
     ready = _build_ready_conditions(cluster, decide_readiness(own, restore, closure), now)
-    unlisted = describe_unlisted_namespaces(cluster)
-    sharing = []
-    if unlisted is not None:
-        sharing.append(
-            conditions.make_condition(ConditionType.TENANTS_LISTED, False, Reason.SHARED_WITHOUT_TENANTS, unlisted)
-        )
+    others = list(restore.conditions)
+    if why := describe_unlisted_namespaces(cluster):
+        others += [conditions.make_condition(ConditionType.TENANTS_LISTED, False, Reason.SHARED_WITHOUT_TENANTS, why)]
     return observed.model_copy(
         update={
             "restore": restore.status,
@@ -407,7 +404,7 @@ def complete_status(
             "conditions": [
                 *ready,
                 *observed.conditions,
-                *conditions.stamp_conditions(cluster, now, [*restore.conditions, *sharing]),
+                *conditions.stamp_conditions(cluster, now, others),
             ],
         }
     )

@@ -20,7 +20,7 @@ def explain_hidden_records(cluster: Cluster, namespace: str, topic: str, owner: 
     if cluster.spec.external is not None:
         return (
             f"Sluice doesn't use the credentials of {cluster.key} to read records for another namespace. To see them,"
-            f" make {namespace} a tenant of the cluster"
+            f" give {namespace} prefixes in spec.tenants of the cluster"
         )
     if owner != namespace:
         return (

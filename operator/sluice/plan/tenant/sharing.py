@@ -40,10 +40,9 @@ def explain_new_sharing(body: Body, old: Body | None) -> str | None:
     if not new:
         return None
     lines = "".join(f"\n    - {_format_entry(name, with_prefix=True)}" for name in new)
-    return (
-        f"{_describe_risk(new)}. Add the following lines to the spec. An entry may have either prefixes or "
-        f"allNames: true. {_TRY_FIRST}:\n  tenants:{lines}"
-    )
+    # In YAML, a second key named tenants would replace the existing entries.
+    remedy = "Add these lines to spec.tenants:" if listed else "Add these lines to the spec:\n  tenants:"
+    return f"{_describe_risk(new)}. An entry may have either prefixes or allNames: true. {_TRY_FIRST}. {remedy}{lines}"
 
 
 def describe_unlisted_namespaces(cluster: Cluster) -> str | None:

@@ -519,6 +519,7 @@ def test_the_cluster_stays_in_strimzis_namespace_and_allows_those_of_its_users()
     assert [body["metadata"]["namespace"] for body in result.manifests] == ["streams", "streams", "front", "streams"]
     assert find_spec(result)["allowedNamespaces"] == ["front"]
     assert find_spec(result)["tenants"] == [{"namespace": "front", "allNames": True}]
+    assert any("ACLs on the Cluster resource, have to move" in note for note in result.notes)
     assert find_spec(result, "desk")["clusterRef"] == {"name": "main", "namespace": "streams"}
     assert has_line(convert_repository(documents, "library", "far").stops, "Secrets are in streams")
 

@@ -9,6 +9,7 @@ from sluice.api.objects import parse
 from sluice.plan.admission.crd_validation import apply_crd, find_broken_rules
 from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.admission.tenants import warn_of_tenant_changes
+from sluice.plan.group.hidden_records import explain_hidden_records
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.tenant.sharing import describe_unlisted_namespaces, explain_new_sharing
@@ -50,7 +51,16 @@ def refuse(manifest, *tenants):
 def test_the_refusal_prints_the_entries_that_a_change_needs(old, new, needed):
     refusal = explain_new_sharing(new, old)
 
-    assert yaml.safe_load(refusal.partition("\n")[2]) == {"tenants": needed}
+    has_key = bool(new["spec"]["tenants"])
+    assert yaml.safe_load(refusal.partition("\n")[2]) == (needed if has_key else {"tenants": needed})
+
+
+def test_pasting_the_printed_lines_keeps_the_existing_entries():
+    manifest = "spec:\n  tenants:\n    - {namespace: billing, prefixes: [billing.]}\n"
+
+    manifest += explain_new_sharing(share(["shop", "billing"], BILLING), None).partition("\n")[2]
+
+    assert yaml.safe_load(manifest)["spec"]["tenants"] == [BILLING, SHOP]
 
 
 @pytest.mark.parametrize("namespace", ["shop", "123", "no", "sluice-system", "n" * 63, "*"])
@@ -176,6 +186,12 @@ def test_a_wildcard_is_rejected_if_its_denials_would_undo_reads():
     entry = EVERYBODY | {"reads": ["billing.public."]}
 
     assert "use a narrower ACL" in refuse(user("shop", "Topic", "*"), BILLING, entry)
+
+
+def test_a_tenant_with_all_names_is_told_that_failure_reasons_need_prefixes():
+    why = explain_hidden_records(parse(share(["shop"], EVERYBODY)), "shop", "dead", "shop")
+
+    assert "give shop prefixes in spec.tenants" in why
 
 
 def test_all_names_does_not_vouch_for_a_principal_from_elsewhere():

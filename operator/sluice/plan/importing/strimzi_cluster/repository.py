@@ -105,8 +105,9 @@ def _allow_other_namespaces(conversion: Conversion, home: str | None) -> None:
         cluster_spec["allowedNamespaces"] = others
         cluster_spec["tenants"] = [{"namespace": name, "allNames": True} for name in others]
         conversion.notes.append(
-            f"spec.tenants gives {name_items('namespace', others)} all names, but an ACL for * there doesn't cover"
-            " internal topics such as __consumer_offsets. To keep teams apart, replace allNames with prefixes"
+            f"spec.tenants gives {name_items('namespace', others)} all names. Users that need internal topics such as"
+            " __consumer_offsets, or ACLs on the Cluster resource, have to move to the cluster's namespace. To keep"
+            " teams apart, replace allNames with prefixes"
         )
 
 
