@@ -6,7 +6,7 @@ metadata:
   name: main
 spec:
   version: 4.4.0
-  deletionProtection: true  # Kubernetes refuses to delete this cluster and its namespace
+  deletionProtection: true  # Kubernetes refuses to delete this object, and not only its namespace
   nodePools:
     - name: controllers
       roles: [controller]
@@ -31,8 +31,6 @@ spec:
         requests: {cpu: "2", memory: 16Gi}
         limits: {memory: 16Gi}
   config:
-    default.replication.factor: "3"
-    auto.create.topics.enable: "false"
     log.retention.hours: "168"
   failover:
     sickLeader: Restart  # restores writes, but loses the acks=1 records that only the sick broker has
