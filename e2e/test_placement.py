@@ -43,6 +43,11 @@ def _locate(cluster: KafkaCluster) -> dict[str, str | None]:
     return {pod["metadata"]["name"]: pod["spec"].get("nodeName") for pod in cluster.pods()}
 
 
+def _is_rolled_out(cluster: KafkaCluster) -> bool:
+    stateful_sets = cluster.space.list("statefulsets", labels={"sluice.dev/cluster": cluster.name})
+    return [body["status"].get("updatedReplicas") for body in stateful_sets] == [1, 1, 1]
+
+
 def test_nodes_that_share_a_machine_start_again_after_a_machine_was_added(
     environment: Environment, space: Kubectl, machines: list[str]
 ) -> None:
@@ -54,6 +59,7 @@ def test_nodes_that_share_a_machine_start_again_after_a_machine_was_added(
     cluster.wait_ready()
     before, uids = _locate(cluster), set(cluster.pod_uids().values())
     assert set(before.values()) == {first}
+    wait_until(lambda: _is_rolled_out(cluster), "Kubernetes counts the first pods as current")
     space.run("label", "node", added, f"{JOINED}={space.namespace}", "--overwrite")
 
     space.run("delete", "pod", *before, "--grace-period=1")

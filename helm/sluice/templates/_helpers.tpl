@@ -376,7 +376,7 @@ namespaceSelector:
   resources: [certificaterequests]
   verbs: [list]
 # A rolling restart deletes pods, which their StatefulSets create again. The operator also patches an annotation of a
-# pod, so that the kubelet delivers new certificates sooner.
+# pod, so that the kubelet delivers new certificates sooner, and the revision label of a new node's pod.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, patch, delete]

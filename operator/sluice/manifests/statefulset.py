@@ -78,7 +78,9 @@ def node_stateful_set(
     pod = _pod(node, image=image, files=files, template=template, client_ports=client_ports, memory_limit=memory_limit)
     revision, design = names.content_hash(pod), _design(pod)
     pod["metadata"]["annotations"][labels.REVISION_ANNOTATION] = revision
-    if node.awaits_volume and template.affinity is None and not template.topology_spread_constraints:
+    # A nodeAffinity only selects machines, like a nodeSelector, and the constraint counts only those.
+    is_placed_by_user = template.affinity is not None and set(template.affinity) != {"nodeAffinity"}
+    if node.awaits_volume and not is_placed_by_user and not template.topology_spread_constraints:
         # Machines with taints that the pod doesn't tolerate mustn't count as empty ones.
         set_machine_spread(pod, _spread(node, _HOST, "DoNotSchedule") | {"nodeTaintsPolicy": "Honor"})
     return {

@@ -86,6 +86,25 @@ def test_pods_that_were_recreated_before_sluice_saw_their_volumes_are_replaced()
         assert locate(cluster) == dict.fromkeys((0, 1, 2), "a-0")
 
 
+def test_a_cluster_that_was_paused_before_it_had_volumes_starts_when_it_is_resumed():
+    with cluster_on([]) as cluster:
+        simulation = cluster.simulation
+        cluster.apply()
+        simulation.wait(20)
+        simulation.annotate(CLUSTER, {"sluice.dev/paused": "true"})
+        cluster.nodes.machines.release("a-0")
+        cluster.nodes.play_soon()
+        simulation.wait(20)
+        cluster.nodes.machines.release("b-0")
+        delete_pods(cluster)
+        simulation.wait(20)
+
+        simulation.annotate(CLUSTER, {"sluice.dev/paused": None})
+
+        assert cluster.pass_time(600, until=cluster.is_settled)
+        assert locate(cluster) == dict.fromkeys((0, 1, 2), "a-0")
+
+
 def test_a_new_node_waits_for_an_empty_machine_and_is_not_restarted_for_having_a_volume():
     with cluster_on(["a-0", "b-0", "c-0"]) as cluster:
         machines = cluster.nodes.machines

@@ -81,7 +81,7 @@ from sluice.engine.cluster.upgrade.restarts import readiness_times
 from sluice.engine.cluster.upgrade.settings_trial import SettingsTrials
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
-from sluice.engine.cluster.zones import replace_outdated_first_pods
+from sluice.engine.cluster.zones import end_first_starts
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.broker_volumes import add_broker_volumes
@@ -337,7 +337,7 @@ class ClusterReconciler:
             token_keys = await self._token_keys.ensure(objects)
             observed = await observe_cluster(self._context, objects, self._shake)
             observed = await ensure_nodes(objects, observed)
-            await replace_outdated_first_pods(objects, self._context.clock())
+            await end_first_starts(objects, self._context.clock())
         except ChangedError:
             raise
         except UserError, WaitingError:

@@ -5,6 +5,7 @@ the node runs, and PersistentVolumes and Nodes, which not every installation may
 """
 
 import asyncio
+import logging
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -12,7 +13,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from sluice.api.body import MutableBody, annotations_of, spec_of
+from sluice.api.body import MutableBody, annotations_of, labels_of, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.reading import read
 from sluice.engine.cluster.objects import KINDS, ClusterObjects
@@ -23,6 +24,7 @@ from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels, names
 from sluice.manifests.first_start import find_machine_spread
 from sluice.manifests.node import Node
+from sluice.manifests.statefulset import revision_of
 from sluice.plan.cluster.nodes import zones
 from sluice.plan.cluster.nodes.desired_kafka_nodes import NodesToRun
 from sluice.plan.cluster.nodes.identity import first_id_of
@@ -30,7 +32,10 @@ from sluice.plan.cluster.nodes.zones import NodeLocation
 from sluice.plan.cluster.pods.pod_health import explain_unschedulable
 from sluice.plan.problem import Problem
 
+_LOG = logging.getLogger(__name__)
+
 _CLAIM: Final = "PersistentVolumeClaim"
+_REVISION: Final = "controller-revision-hash"
 _ADMISSION_SECONDS: Final = 3.0
 _SCHEDULING_TIME: Final = timedelta(seconds=30)
 """Time for the scheduler to try a pod again whose volume has just been bound."""
@@ -56,28 +61,40 @@ async def place_nodes(
             with objects.attempt():
                 await objects.patch(claim, {"metadata": {"annotations": {labels.ZONE_ANNOTATION: node.zone}}})
     nodes = [
-        replace(node, spreads=_is_spread(objects, node), awaits_volume=_awaits_volume(objects, node))
+        replace(node, spreads=_is_spread(objects, node), awaits_volume=_awaits_first_volume(objects, node))
         for node in planned.nodes
     ]
     return replace(planned, nodes=nodes), list(problems.values())
 
 
-def _awaits_volume(objects: ClusterObjects, node: Node) -> bool:
-    return not spec_of(objects.get(_CLAIM, node.volume_claim) or {}).get("volumeName")
+def _awaits_first_volume(objects: ClusterObjects, node: Node) -> bool:
+    """A node whose volume is replaced doesn't count: its replicas are missing, so it mustn't wait for a machine."""
+    pod = _get_template(objects.get, node)
+    is_new = pod is None or find_machine_spread(pod) is not None
+    return is_new and not spec_of(objects.get(_CLAIM, node.volume_claim) or {}).get("volumeName")
 
 
-async def replace_outdated_first_pods(objects: ClusterObjects, now: datetime) -> None:
-    """Delete the unscheduled pods that have the constraint of a first start, although their StatefulSet has lost it.
+async def end_first_starts(objects: ClusterObjects, now: datetime) -> None:
+    """Delete or relabel the pods that have the constraint of a first start, although their StatefulSet has lost it.
 
-    Such a pod was created before Sluice saw its bound volume, and the constraint may rule out that volume's machine.
+    An unschedulable pod is deleted, because the constraint may rule out its volume's machine. Any other pod gets the
+    label of the latest template, or Kubernetes would report an unfinished update, with alerts, until the node restarts.
     """
     for stateful_set in objects.all("StatefulSet"):
-        pod = objects.get("Pod", names.pod(stateful_set["metadata"]["name"]))
-        if pod is None or explain_unschedulable(pod) is None or find_machine_spread(pod) is None:
+        name = names.pod(stateful_set["metadata"]["name"])
+        pod = objects.get("Pod", name)
+        if pod is None or not find_machine_spread(pod) or find_machine_spread(stateful_set["spec"]["template"]):
             continue
         age = now - datetime.fromisoformat(pod["metadata"]["creationTimestamp"])
-        if age >= _SCHEDULING_TIME and find_machine_spread(stateful_set["spec"]["template"]) is None:
+        latest = status_of(stateful_set).get("updateRevision")
+        if explain_unschedulable(pod) is not None and age >= _SCHEDULING_TIME:
             await objects.discard(pod)
+        elif latest and latest != labels_of(pod).get(_REVISION) and revision_of(pod) == revision_of(stateful_set):
+            patch = {"metadata": {"uid": pod["metadata"]["uid"], "labels": {_REVISION: latest}}}
+            try:
+                await objects.kube.patch("v1", "Pod", objects.cluster.namespace, name, patch)
+            except KubeError as error:  # Kafka doesn't depend on the label, and the next reconciliation tries again
+                _LOG.info("Kubernetes still counts pod %s as outdated: %s", name, error)
 
 
 def _is_spread(objects: ClusterObjects, node: Node) -> bool:

@@ -8,9 +8,10 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster import zones as engine
 from sluice.engine.cluster.zones import check_zones
 from sluice.manifests import labels
+from sluice.manifests.first_start import find_machine_spread
 from sluice.manifests.statefulset import files_of
 from sluice.plan.cluster.nodes.zones import find_required_zone, warn_of_uneven_pools
-from tests.unit.engine.cluster.clusters import make_cluster_body
+from tests.unit.engine.cluster.clusters import DEMO, load_objects, make_cluster_body
 from tests.unit.engine.cluster.zoned_nodes import (
     CLAIM,
     HOST,
@@ -202,6 +203,59 @@ async def test_nodes_with_volumes_prefer_other_zones_and_machines_but_require_no
         (HOST, labels.controllers_selector("demo")),
         (ZONE, labels.controllers_selector("demo")),
     ]
+
+
+def requires_other_machine(observed):
+    return find_machine_spread(observed.desired.stateful_sets[0]["spec"]["template"]) is not None
+
+
+DEDICATED = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "dedicated", "operator": "Exists"}]}]}
+ON_DEDICATED = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": DEDICATED}}
+
+
+@pytest.mark.parametrize(
+    ("affinity", "is_required"), [(ON_DEDICATED, True), (ON_DEDICATED | {"podAntiAffinity": {}}, False), ({}, False)]
+)
+async def test_a_new_node_avoids_its_peers_if_the_affinity_only_selects_machines(world, affinity, is_required):
+    observed = await apply_pools(world, make_pool(1, template={"affinity": affinity}))
+    assert requires_other_machine(observed) is is_required
+
+
+async def start_first_pod(world):
+    """A node whose pod has the constraint of its first start, and whose StatefulSet has lost it."""
+    (node,) = (await apply_pools(world, make_pool(1))).desired.nodes
+    schedule_pod(world, node, "a1")
+    bind_volume(world, node)
+    await apply_pools(world, make_pool(1))
+    world.kubernetes.merge("Pod", "ns", node.pod, {"metadata": {"labels": {"controller-revision-hash": "first"}}})
+    world.kubernetes.merge("StatefulSet", "ns", node.name, {"status": {"updateRevision": "second"}})
+    return node
+
+
+async def end_first_start(world, node):
+    """Return the revision of the StatefulSet that Kubernetes then assigns the node's pod to."""
+    await engine.end_first_starts(await load_objects(world, world.context.index.resource(DEMO)), world.now)
+    return world.kubernetes.get("Pod", "ns", node.pod)["metadata"]["labels"]["controller-revision-hash"]
+
+
+async def test_kubernetes_reports_no_unfinished_update_after_a_first_start(world):
+    node = await start_first_pod(world)
+    assert await end_first_start(world, node) == "second"
+
+
+async def test_a_first_pod_that_waits_for_a_restart_still_counts_as_outdated(world):
+    node = await start_first_pod(world)
+    world.kubernetes.merge("StatefulSet", "ns", node.name, {"metadata": {"annotations": {"sluice.dev/revision": "x"}}})
+    assert await end_first_start(world, node) == "first"
+
+
+async def test_a_node_whose_volume_is_replaced_does_not_wait_for_an_empty_machine(world):
+    node = await start_first_pod(world)
+    world.kubernetes.delete(CLAIM, "ns", node.volume_claim, force=True)
+
+    observed = await apply_pools(world, make_pool(1))
+
+    assert not requires_other_machine(observed)
 
 
 async def test_constraints_in_the_template_replace_the_default(world):
