@@ -56,6 +56,7 @@ from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_id
 from sluice.engine.cluster.restore_readiness import assess_restore_readiness
 from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
+from sluice.engine.cluster.settings_trial import SettingsTrials
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
 from sluice.engine.cluster.status import (
     MOVES_AGAIN,
@@ -78,7 +79,6 @@ from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import readiness_times
-from sluice.engine.cluster.upgrade.settings_trial import SettingsTrials
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.cluster.zones import end_first_starts
