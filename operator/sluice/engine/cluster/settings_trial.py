@@ -112,9 +112,10 @@ class SettingsTrials:
             self._sampler.drop_samples(cluster.key)
             return state
         canary = next((member for member in state.members if member.node.id == record.broker), None)
-        if canary is not None and canary.ready_since is None:
+        ready_since = canary.ready_since if canary else None
+        if canary is not None and ready_since is None:
             return state
-        samples = await self._sample(cluster.key, record, observed, kafka, policy, canary and canary.ready_since)
+        samples = await self._sample(cluster.key, record, observed, kafka, policy, ready_since)
         state = replace(state, samples=samples)
         if canary is None:
             return state
@@ -193,5 +194,6 @@ class SettingsTrials:
         await conditions.write_fields(self._context, cluster, {"settingsTrial": patch})
         if before is None or before.phase is not record.phase:
             is_failure = record.phase in (UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK)
-            type_ = "Warning" if is_failure else "Normal"
-            self._context.events.publish(cluster, type_, PHASES[record.phase], step.message)
+            self._context.events.publish(
+                cluster, "Warning" if is_failure else "Normal", PHASES[record.phase], step.message
+            )

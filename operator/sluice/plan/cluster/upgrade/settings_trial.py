@@ -111,7 +111,8 @@ def _progress(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now:
     if state.is_upgrading:
         return end_trial(record, UpgradePhase.REVERTED, "an upgrade goes first", now)
     disturbances = ", ".join(list_trial_disturbances(record, state))
-    if record.broker is None or record.baseline is None:
+    before = record.baseline
+    if record.broker is None or before is None:
         return TrialStep(record, disturbances) if disturbances else _choose_broker(record, state, policy, now)
     if disturbances:
         return end_trial(record, UpgradePhase.REVERTED, disturbances, now)
@@ -122,9 +123,7 @@ def _progress(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now:
     if record.pod_uid is not None and tried is not None and tried != set(record.values):
         return end_trial(record, UpgradePhase.REVERTED, f"broker {record.broker} has lost the limits", now)
     canary = next(member for member in state.members if member.node.id == record.broker)
-    return _watch_broker(record, canary, state, policy, now) or _soak(
-        record, record.baseline, canary, state, policy, now
-    )
+    return _watch_broker(record, canary, state, policy, now) or _soak(record, before, canary, state, policy, now)
 
 
 def _choose_broker(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now: datetime) -> TrialStep:
