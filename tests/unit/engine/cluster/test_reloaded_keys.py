@@ -27,8 +27,8 @@ from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.plan.browse.cluster_view import summarise_cluster
 from sluice.plan.cluster.keys.rotations import CertificateLife, describe_ignored_requests
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
-from tests.unit.engine.cluster.clusters import load_objects
-from tests.unit.engine.cluster.played_nodes import CLUSTER, ReloadingNodes, edit_secret, read_secret
+from tests.unit.engine.cluster.clusters import load_objects, make_cluster
+from tests.unit.engine.cluster.played_nodes import ReloadingNodes, edit_secret, read_secret
 
 MINUTE = timedelta(minutes=1)
 CAS = ("demo-cluster-ca", "demo-clients-ca", "demo-quorum-ca")
@@ -358,9 +358,9 @@ def signed_again(authority: KeyPair, serial: int) -> str:
     return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
 
 
-async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_spec_keys_reload(world: World) -> None:
+async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_keys_reload(world: World) -> None:
     world.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "demo-cluster-issuer"}})
-    objects = await load_objects(world, CLUSTER)
+    objects = await load_objects(world, make_cluster(image="example.com/kafka:unchecked"))
     assert not node_keys(
         world.context,
         objects,

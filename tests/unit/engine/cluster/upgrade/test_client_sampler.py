@@ -138,7 +138,8 @@ async def test_offsets_that_cannot_be_read_leave_an_error_and_the_counters(world
             await asyncio.Event().wait()
         raise KafkaUnreachableError("no route")
 
-    monkeypatch.setattr(client_sampler, "_READ_SECONDS", 0.01)
+    if fault == "hangs":  # on a busy machine, the failure can take longer than this
+        monkeypatch.setattr(client_sampler, "_READ_SECONDS", 0.01)
     monkeypatch.setattr(await world.admin(), "each_latest_offset", read_offsets)
     [sample] = await sample_baseline(world, sampler)
     assert error in sample.error

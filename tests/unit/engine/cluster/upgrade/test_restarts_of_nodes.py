@@ -121,9 +121,10 @@ async def test_a_node_is_restarting_from_its_mark_until_its_next_pod_is_ready(
 ):
     put_pod(world, 0, state)
     if request_:
-        world.merge(
-            CLUSTER, {"status": {"restart": {"request": "x", "requestedAt": format_time(world.now), **request_}}}
-        )
+        put_pod(world, 1)
+        uid = world.get(pod_key(request_["node"]))["metadata"]["uid"]
+        record = {"request": "x", "requestedAt": format_time(world.now), "podUid": uid, **request_}
+        world.merge(CLUSTER, {"status": {"restart": record}})
     assert not (await read_node(world, image=image)).restarting
     world.kubernetes.put(revision.mark_restarting(world.get(stateful_set_key(0))))
     assert (await read_node(world, image=image)).restarting is is_restarting
