@@ -22,7 +22,7 @@ from kafka.errors import KafkaError
 
 from harness.builds import logins_jar
 from harness.builds.cache import ROOT, cached_state
-from harness.builds.jars import broker_jars, resolved
+from harness.builds.jars import broker_jars, kafka_jars, resolved
 from harness.go_programs.supervisor import supervisor
 from harness.local_kubernetes.embedded.binaries import java_for_kafka_3
 from harness.processes.lifecycle import Process, free_port
@@ -81,12 +81,14 @@ def image_folder(version: str) -> Path:
     return cached_state(f"kafka-{version}", digest.hexdigest(), fill)
 
 
-def java(version: str, jvm: Sequence[str] = JAVA_OPTIONS) -> list[str]:
-    """The beginning of a command that runs a class out of Kafka's jars."""
+def java(version: str, jvm: Sequence[str] = JAVA_OPTIONS, *, login_classes: bool = True) -> list[str]:
+    """The beginning of a command that runs a class out of Kafka's jars, and by default Sluice's."""
     if version in WITH_ZOOKEEPER:
         pom = Path(__file__).parent / "old-kafka.pom.xml"
         jars = resolved(pom, f"kafka_2.13-{version}.jar", version, f"old-kafka-jars-{version}")
         return [str(java_for_kafka_3()), *jvm, "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", f"{jars}/*"]
+    if not login_classes:
+        return [_program(), *jvm, f"-Dlog4j2.configurationFile={LOG4J}", "-cp", f"{kafka_jars(version)}/*"]
     home = image_folder(version)
     options = [*jvm, f"-XX:SharedArchiveFile={home / 'classes.jsa'}", f"-Dlog4j2.configurationFile={LOG4J}"]
     return [_program(), *options, "-cp", f"{(home / 'libs').resolve()}/*"]
@@ -122,6 +124,8 @@ class KafkaServer:
     jvm: Sequence[str] = JAVA_OPTIONS
     metrics_port: int | None = None
     """Where it serves ``/metrics`` for Prometheus, if it does."""
+    login_classes: bool = True
+    """Whether its next start has Sluice's jar."""
 
     @property
     def votes(self) -> bool:
@@ -152,7 +156,7 @@ class KafkaServer:
         """Start the process without waiting."""
         if self.running:
             raise RuntimeError(f"node {self.id} runs already")
-        command = [*java(self.version, self.jvm), "kafka.Kafka", str(self.properties)]
+        command = [*java(self.version, self.jvm, login_classes=self.login_classes), "kafka.Kafka", str(self.properties)]
         self.process = Process(command, self.log, {**os.environ, "LOG_DIR": str(self.folder)})
 
     def read_metadata(self) -> ClusterMetadata:
@@ -254,6 +258,7 @@ def start_cluster(
     voters: int | None = None,
     metrics: bool = False,
     hosts: Mapping[str, str] | None = None,
+    login_classes: bool = True,
 ) -> KafkaCluster:
     """Format and start ``brokers`` nodes (ids from 0) and wait until all of them serve.
 
@@ -264,6 +269,7 @@ def start_cluster(
     that the (only) node listens at. ``jvm`` are its options: by default those with which it is up soonest. Without an
     authorizer in ``config`` everybody may do everything. ``metrics`` adds the reporters of Sluice's broker image.
     ``hosts`` are the names that listeners advertise instead of 127.0.0.1, with ``{id}`` for the node's id.
+    Without ``login_classes``, nodes don't have Sluice's jar.
 
     A version of `WITH_ZOOKEEPER` gets one ZooKeeper. It has no ``scram``, ``features``, ``voters`` or ``metrics``.
     """
@@ -274,7 +280,7 @@ def start_cluster(
     nodes = {}
     for id in range(brokers):
         ports = {name: free_port() for name in listeners if name != "CONTROLLER" or id < (voters or brokers)}
-        nodes[id] = KafkaServer(id, folder / f"node-{id}", version, ports, jvm=jvm)
+        nodes[id] = KafkaServer(id, folder / f"node-{id}", version, ports, jvm=jvm, login_classes=login_classes)
         nodes[id].metrics_port = free_port() if metrics else None
     ca = CertificateAuthority("test CA") if tls else None
     cluster = KafkaCluster(folder, version, kafka_uuid(), nodes, ca)

@@ -29,7 +29,10 @@ from harness.servers.relay import Relay
 from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
+from sluice.engine.cluster.image_check import has_login_classes
 from sluice.journal.audit import AuditLog
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError
 from sluice.manifests.metadata import encode_secret_data
@@ -349,6 +352,25 @@ async def test_java_and_librdkafka_get_new_logins_by_configurations_that_name_fi
     await here.events.flush()
     audit = await AuditLog(here.admin, lambda: None).read()
     await leaks.assert_none(log=caplog.text, metrics=metrics_of(here.metrics), audit=str(audit), at_least=7)
+
+
+async def ask_for_classes(kafka: KafkaCluster) -> bool:
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(kafka.bootstrap.split(","))))
+    try:
+        return await has_login_classes(admin, 0)
+    finally:
+        await admin.close()
+
+
+async def test_a_broker_tells_that_it_has_the_login_classes_although_it_does_not_use_them(
+    guarded: KafkaCluster,
+) -> None:
+    assert await ask_for_classes(guarded)
+
+
+async def test_a_broker_tells_that_it_has_no_login_classes(tmp_path: Path) -> None:
+    with await asyncio.to_thread(start_cluster, tmp_path / "cluster", login_classes=False) as plain:
+        assert not await ask_for_classes(plain)
 
 
 async def test_all_logins_share_one_quota(here: World) -> None:

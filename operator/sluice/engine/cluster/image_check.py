@@ -9,6 +9,7 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests.pods import container_of
 from sluice.plan.cluster.config.broker_config import LOGIN_CLASSES
@@ -19,6 +20,7 @@ _LOG = logging.getLogger(__name__)
 _KEY: Final = "listener.name.sluice-check.principal.builder.class"
 """A broker loads the class when it validates this setting, although it has no such listener."""
 _KAFKAS_CLASS: Final = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
+_SLUICES_CLASS: Final = LOGIN_CLASSES["principal.builder.class"]
 
 
 async def ask_for_login_classes(context: Context, objects: ClusterObjects, view: NodesView) -> CheckedImage | None:
@@ -29,16 +31,22 @@ async def ask_for_login_classes(context: Context, objects: ClusterObjects, view:
     if image is None or check_image(cluster) is not None or images != {image} or not (view.at_rest and view.ready):
         return known if image else None
     broker = min(node.id for node in view.nodes if node.broker)
-    validated = []
     try:
         admin = await context.clusters.admin_of(cluster.key)
-        # Kafka's own class comes first, because a broker may reject every change for another reason.
-        for name in (_KAFKAS_CLASS, LOGIN_CLASSES["principal.builder.class"]):
-            await admin.alter_broker_configs({_KEY: name}, broker=broker, validate_only=True)
-            validated.append(name)
+        return CheckedImage(name=image, has_login_classes=await has_login_classes(admin, broker))
     except (KafkaError, ClusterNotReadyError) as error:
-        if validated and isinstance(error, KafkaError) and error.code == "INVALID_REQUEST":
-            return CheckedImage(name=image, has_login_classes=False)
         _LOG.info("%s: can't check the classes of image %s now: %s", cluster.key, image, error.message)
         return known
-    return CheckedImage(name=image, has_login_classes=True)
+
+
+async def has_login_classes(admin: KafkaAdmin, broker: int) -> bool:
+    """Whether a broker can load the classes. Nothing is changed. Raises a `KafkaError` if the broker can't tell."""
+    # Kafka's own class comes first, because a broker may reject every change for another reason.
+    await admin.alter_broker_configs({_KEY: _KAFKAS_CLASS}, broker=broker, validate_only=True)
+    try:
+        await admin.alter_broker_configs({_KEY: _SLUICES_CLASS}, broker=broker, validate_only=True)
+    except KafkaError as error:
+        if error.code != "INVALID_REQUEST":
+            raise
+        return False
+    return True
