@@ -16,7 +16,7 @@ from sluice.api.choices import AuthenticationType
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, NextLogin, UserKeys
 from sluice.api.objects import Cluster, User
-from sluice.plan.login_classes import explain_missing_keys
+from sluice.plan.login_classes import check_image, explain_missing_keys
 from sluice.plan.maintenance_windows import maintenance_permission
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, has_no_credentials, user_name
@@ -444,13 +444,17 @@ def read_key_request(user: User, annotation: str) -> str | None:
 def find_ignored(user: User, cluster: Cluster) -> dict[str, str]:
     """The User's rotate and revoke annotations that Sluice can't carry out, for ``status.ignoredRequests``.
 
-    They stay ignored, since keys may come months later. While nodes restart for ``spec.keys``, a request only waits.
+    They stay ignored, since keys may come months later. If keys are on their way, a request only waits.
     """
     impossible: Collection[str] = ()
     if has_external_credentials(user.spec) or has_no_credentials(user.spec):
         impossible = ASKED_BY
-    elif not cluster.status.logins and not has_changing_logins(user, cluster):
-        impossible = ASKED_BY if cluster.spec.external is None else [ROTATE_ANNOTATION]
+    elif cluster.spec.external is not None:
+        impossible = () if has_changing_logins(user, cluster) else [ROTATE_ANNOTATION]
+    elif not cluster.status.logins:
+        # A User that is restored with its cluster comes before the logins, and its Secret may be the leaked one.
+        waits = has_changing_logins(user, cluster) or cluster.status.keys or not user.status.secret_name
+        impossible = () if waits and check_image(cluster) is not False else ASKED_BY
     return {
         name: value
         for name in ASKED_BY

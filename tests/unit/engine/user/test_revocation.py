@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.simulated_engine.world import World
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.user import broker_propagation_check
 from sluice.plan.user.login_names import login_acl
@@ -16,9 +16,11 @@ from tests.unit.engine.user.users import (
     annotate_user,
     apply_before_keys,
     apply_user,
+    lets_in,
     list_acl_names,
     list_known_names,
     list_valid_logins,
+    make_login_world,
     put_own_cluster,
     reconcile_user,
     set_password,
@@ -179,3 +181,30 @@ async def test_a_second_request_before_the_next_login_also_revokes_the_password_
     await reconcile_user(world)
     assert name_successor(world) == successor
     assert set(world.status(USER_KEY)["revokedPasswords"]) > set(revoked)
+
+
+async def test_a_revocation_in_a_restored_manifest_waits_for_the_first_start_of_its_cluster():
+    world = set_up("own")
+    leaked = await apply_user(world, "TLS")
+    put_own_cluster(world, logins=False)
+    world.store({**world.get(USER_KEY), "status": {}})
+    annotate_user(world, "revoke")
+    await world.try_reconcile(USER_KEY)
+
+    put_own_cluster(world)
+    await reconcile_user(world)
+
+    assert not lets_in(world, leaked)
+
+
+async def test_a_revocation_does_not_wait_for_an_image_with_the_login_classes():
+    world = make_login_world()
+    first = await apply_user(world, "TLS")
+    put_own_cluster(world, logins=False, keys={}, image="plain")
+    world.merge(CLUSTER, {"status": {"checkedImage": {"name": "plain", "hasLoginClasses": False}}})
+    await annotate_and_reconcile(world, "revoke")
+
+    put_own_cluster(world, keys={})
+    await reconcile_user(world, days=90)
+
+    assert lets_in(world, first)
