@@ -54,13 +54,14 @@ class UserKeys(Model):
     )
     certificate_lifetime: Duration | None = Field(
         default=None,
-        description="Age at which a client certificate is replaced, such as `30d`. Default: about eight months.",
+        description="Age at which a client certificate is rotated, such as `30d`. By default, Sluice only renews it after "
+        "about eight months, and the previous certificate remains valid until it expires.",
     )
     unused_for: Duration | None = Field(
         default=None,
         description="After a rotation, the previous credentials become invalid once no client has been connected with "
         "them for this long. On an external cluster, they remain valid until the next rotation. Default: "
-        "`1d`, but a certificate that Sluice has renewed without a `certificateLifetime` remains valid until it expires.",
+        "`1d`.",
     )
     max_overlap: Duration | None = Field(
         default=None,
@@ -187,6 +188,10 @@ class FormerLogin(Model):
 
     name: str = Field(description="Name of the login.")
     replaced_at: Timestamp = Field(description="When the login was replaced.")
+    renewed: bool | None = Field(
+        default=None,
+        description="True if only renewals have replaced the login, so that it remains valid until its certificate expires.",
+    )
     in_use: bool | None = Field(
         default=None,
         description="Whether a broker has had a connection with this login in the last ten minutes. Missing if that isn't known.",

@@ -3660,7 +3660,8 @@ spec:
                       certificateLifetime:
                         maxLength: 32
                         type: string
-                        description: 'Age at which a client certificate is replaced, such as `30d`. Default: about eight months.'
+                        description: Age at which a client certificate is rotated, such as `30d`. By default, Sluice only
+                          renews it after about eight months, and the previous certificate remains valid until it expires.
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                           message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
@@ -3671,8 +3672,7 @@ spec:
                         type: string
                         description: 'After a rotation, the previous credentials become invalid once no client has been connected
                           with them for this long. On an external cluster, they remain valid until the next rotation. Default:
-                          `1d`, but a certificate that Sluice has renewed without a `certificateLifetime` remains valid until
-                          it expires.'
+                          `1d`.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                           message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units

@@ -260,11 +260,14 @@ async def record_revocation(
         await admin.delete_acls([last_revocation_acl(name, record, external=external) for record in recorded[:-1]])
 
 
-async def record_old_certificate(admin: KafkaAdmin, user: User) -> None:
-    """Record the certificate that a User has for its plain name, if any, before that login ends."""
+async def record_old_certificate(admin: KafkaAdmin, user: User, in_secret: datetime | None = None) -> None:
+    """Record the certificate that a User has for its plain name, if any, before that login ends.
+
+    ``in_secret``: the latest expiry that it may have according to the Secret, for a status that is lost or older.
+    """
     name = user_name(user)
     previous = find_previous_login(user, name)
-    if expiry := previous.certificate_not_after if previous else login_expiry(user, name):
+    if expiry := (previous and previous.certificate_not_after) or in_secret or login_expiry(user, name):
         await admin.create_acls([old_certificate_acl(name, expiry)])
 
 

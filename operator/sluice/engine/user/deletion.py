@@ -33,6 +33,7 @@ from sluice.engine.user.secret import UserSecret, delete_user_secret, find_own_s
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.principal_names import own_names
+from sluice.kube.pki import certificate_expiry
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, quota_changes, user_name
@@ -186,7 +187,9 @@ async def delete_principal(
 
     if user.spec.authentication is AuthenticationType.EXTERNAL:
         observed = replace(observed, scram={})  # its passwords aren't Sluice's
-    await record_old_certificate(admin, user)
+    plain = [secret for secret in secrets if secret.origin.user_name == name or name in observed.logins]
+    expiries = (certificate_expiry(secret.data.get("user.crt", "")) for secret in plain)
+    await record_old_certificate(admin, user, max(filter(None, expiries), default=None))
     await remove_access(admin, name, observed)
     if name not in observed.lookalikes:
         await _remove_unseen(admin, user, observed)

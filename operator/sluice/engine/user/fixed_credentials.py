@@ -7,7 +7,7 @@ from typing import Final
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
-from sluice.engine.user.acls_and_quotas import find_old_certificate, wanted_acls
+from sluice.engine.user.acls_and_quotas import find_old_certificate, record_old_certificate, wanted_acls
 from sluice.engine.user.adoption import record_principal
 from sluice.engine.user.secret import access_of, password_digest, record_applied
 from sluice.engine.user.step_values import CredentialsStrategy
@@ -68,6 +68,8 @@ class FixedCredentials(CredentialsStrategy):
                 raise WaitingError(Reason.READ_ONLY, describe_pending_changes(pending), READ_ONLY_SECONDS)
 
         await add_finalizer(context, user)
+        if self._times is None and self.cluster.spec.external is None:  # the status may be about to lose a certificate
+            await record_old_certificate(self.admin, user)
         changes_kafka = sets_password or unwanted_mechanisms or changes.create or changes.delete or quotas
         if changes_kafka:
             await read_fresh(context, user)
@@ -122,12 +124,18 @@ class FixedCredentials(CredentialsStrategy):
     async def _check_no_old_certificate(self) -> None:
         """Raise a `UserError` if a new User's ACLs would also serve the certificate of an earlier User of its name."""
         name = user_name(self.user)
-        is_new = self.cluster.status.logins and not self.work.ours and self.user.status.user_name != name
-        if is_new and (expiry := await find_old_certificate(self.admin, name, self.context.clock())):
+        cluster = self.cluster
+        has_had_name = self.work.ours or name in (self.user.status.user_name, self.secret.origin.user_name)
+        if has_had_name or cluster.spec.external is not None or self.observed.acls is None:
+            return
+        if expiry := await find_old_certificate(self.admin, name, self.context.clock()):
+            other = ", or let Sluice issue the credentials"
+            if not cluster.status.logins:
+                other = f". Sluice could lock that certificate out, but {explain_missing_keys(cluster)}"
             raise UserError(
                 Reason.CONFLICT,
                 f"a deleted User had a certificate for the name {name}, which would get this User's ACLs until it "
-                f"expires at {format_time(expiry)}. Choose another userName, or let Sluice issue the credentials",
+                f"expires at {format_time(expiry)}. Choose another userName{other}",
             )
 
     def _check_no_login(self) -> None:

@@ -93,14 +93,18 @@ def assess_previous_login(
     """Decide whether a replaced login ends now: it is unused, ``maxOverlap`` is over, or its certificate has expired.
 
     ``before`` is its record in the status, if it has one yet, and ``expiry`` that of its certificate. A login that
-    ``is_renewed`` doesn't end for being unused, unless the ``policy`` asks for that: a weekly job may still have it.
+    ``is_renewed`` ends only when it expires: the ``policy`` is for rotations, and nobody has asked for this one.
     """
     uses = [report[name] for report in reports.values() if name in report]
     silent_brokers = sorted(broker for broker, report in reports.items() if name not in report)
     all_reported = bool(uses) and not silent_brokers
     unused_for = unused_time(policy)
     login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0), certificate_not_after=expiry)
-    login = _with_last_use(login, uses, now)
+    if is_renewed:
+        policy = policy.model_copy(update={"max_overlap": None})
+    elif login.renewed:  # a rotation has followed, and its overlap begins now
+        login = login.model_copy(update={"replaced_at": now.replace(microsecond=0)})
+    login = _with_last_use(login.model_copy(update={"renewed": is_renewed or None}), uses, now)
     login = _with_clients(login, uses, now - unused_for, now, all_reported=not silent_brokers)
     login = _with_state(login, policy, now, all_reported=all_reported)
     login = _with_unused_period(login, uses, unused_for, now, all_reported=all_reported)
@@ -110,8 +114,7 @@ def assess_previous_login(
         last_possible_use = max(last_possible_use, find_unused_start(login.unused, uses, now))
     unused_at = last_possible_use + unused_for
     end_reason = None
-    awaits_expiry = is_renewed and not (policy.certificate_lifetime or policy.unused_for)
-    if all_reported and now >= unused_at and not awaits_expiry:
+    if all_reported and now >= unused_at and not is_renewed:
         end_reason = f"no client has used it for {describe_duration(unused_for)}"
     elif login.ends_at_latest is not None and now >= login.ends_at_latest:
         end_reason = _explain_forced_end(login, policy, users)

@@ -60,7 +60,8 @@ async def test_a_user_that_was_deleted_while_its_cluster_was_gone_loses_access_a
     await delete_cluster_and_then_user(world)
     assert lets_in(world, leaver)
     assert await sweep(world, orphans, 1) == []
-    assert (world.acls, world.kafka.quotas, read_secret(world)) == (set(), {}, {})
+    assert (world.kafka.quotas, read_secret(world)) == ({}, {})
+    assert {acl.principal for acl in world.acls} == ({"OldCertificate:billing"} if way == "TLS" and not keys else set())
     assert "was deleted while this MessagingCluster didn't exist" in world.events[-1][2]
 
 
