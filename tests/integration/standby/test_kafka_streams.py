@@ -20,6 +20,7 @@ from harness.integration.world import CLUSTER
 from harness.scenarios import kafka as clients
 from sluice.api.base import API_VERSION
 from sluice.api.group_lag import REPORT_ANNOTATION
+from sluice.journal.group_snapshots import TOPIC as SNAPSHOTS
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(900)]
 
@@ -33,6 +34,16 @@ class RunningStreams:
     application: KafkaStreams
 
 
+async def wait_for_saved_offsets(regions):
+    """The first snapshot of a group's offsets creates a topic, which the standby has to fill before a switchover."""
+    await regions.primary.world.apply("ConsumerGroup", BY_TEAM, GROUP)
+
+    async def has_topic():
+        return SNAPSHOTS in await regions.standby.world.admin.describe_topics()
+
+    await regions.wait(has_topic, f"the standby has {SNAPSHOTS}")
+
+
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def scene(kubeconfig, s3, tmp_path_factory):
     application = KafkaStreams(tmp_path_factory.mktemp("streams"), ids=(BY_TEAM,))
@@ -43,6 +54,7 @@ async def scene(kubeconfig, s3, tmp_path_factory):
             async with asyncio.TaskGroup() as group:
                 group.create_task(application.start(regions.primary))
                 group.create_task(regions.start_standby())
+            await wait_for_saved_offsets(regions)
             await wait_until_protected(regions, Recovery.SWITCHOVER)
             yield RunningStreams(regions, application)
         finally:
