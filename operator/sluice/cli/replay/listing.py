@@ -9,7 +9,6 @@ from sluice.api.replay_phase import ReplayPhase
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
 from sluice.cli.printing import format_output, format_table, print_note
-from sluice.cli.replay.watch import name_phase
 from sluice.kube.client import Kube
 from sluice.plan.text import join_some
 
@@ -92,8 +91,11 @@ def _list_cells(row: dict[str, Any], body: Body, *, with_namespace: bool) -> tup
     name = f"{row['namespace']}/{row['name']}" if with_namespace else row["name"]
     mode = f"{row['mode']} (dry run)" if row["dryRun"] else row["mode"]
     source = f"group {row['group']}" if row["group"] else _join_topics(row["sources"])
-    is_rewind = row["mode"] == Mode.REWIND and row["group"]  # it has no group if this version can't read it
-    phase = name_phase(parse(body, to_act=False)) if is_rewind else row["phase"]
+    phase = row["phase"]
+    if row["mode"] == Mode.REWIND and row["group"]:  # it has no group if this version can't read it
+        from sluice.cli.replay.watch import name_phase  # loads the models of the status, which only a Rewind needs
+
+        phase = name_phase(parse(body, to_act=False))
     if row["percent"] not in (None, 100):
         phase += f" ({row['percent']}%)"
     records = "-" if row["records"] is None else f"{row['records']:,}"
