@@ -28,7 +28,6 @@ from harness.scenarios.kubectl import SCRIPTS, Kubectl, WaitTimeoutError
 from harness.waiting import PATIENCE
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.kube.port_forward import fetch_pod_page
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
 ROOT: Final = Path(__file__).resolve().parents[2]
@@ -249,6 +248,9 @@ class Environment:
             time.sleep(1)  # metrics can't be watched
 
     async def _fetch_metrics(self, pod: str) -> str:
+        # Benchmarks import this module with the previous release's package, which doesn't have the function.
+        from sluice.kube.port_forward import fetch_pod_page
+
         kube = await Kube.connect(kubeconfig=str(self.kubectl.kubeconfig))
         try:
             return await fetch_pod_page(kube, SYSTEM_NAMESPACE, pod, METRICS_PORT, "/metrics")
