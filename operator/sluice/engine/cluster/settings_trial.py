@@ -36,7 +36,6 @@ from sluice.plan.cluster.upgrade.settings_trial import (
     list_trial_disturbances,
     plan_trial_step,
 )
-from sluice.plan.replicas.leadership import find_awaited_leaders, may_move_leaders
 from sluice.plan.times import format_time
 
 _LOG = logging.getLogger(__name__)
@@ -56,7 +55,7 @@ class SettingsTrials:
         """Take the next step. Return ``kafka`` with the trial, and ``decided`` with its restart, if there is one."""
         cluster = objects.cluster
         policy = cluster.spec.upgrade or Upgrade()
-        state = await self._observe(objects, observed, kafka, decided, policy)
+        state = await self._observe(objects, observed, kafka, decided)
         step = plan_trial_step(cluster.status.settings_trial, state, policy, self._context.clock())
         has_acted = await objects.attempt_step(self._carry_out(cluster, step), False)
         record = self._read_record(cluster)
@@ -89,12 +88,7 @@ class SettingsTrials:
             return False
 
     async def _observe(
-        self,
-        objects: ClusterObjects,
-        observed: ObservedCluster,
-        kafka: KafkaView,
-        decided: NodeDecision,
-        policy: Upgrade,
+        self, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
     ) -> ObservedTrial:
         cluster, now = objects.cluster, self._context.clock()
         record = cluster.status.settings_trial
@@ -112,32 +106,23 @@ class SettingsTrials:
             self._sampler.drop_samples(cluster.key)
             return state
         canary = next((member for member in state.members if member.node.id == record.broker), None)
-        ready_since = canary.ready_since if canary else None
-        if canary is not None and ready_since is None:
+        if canary is not None and canary.ready_since is None:
             return state
-        samples = await self._sample(cluster.key, record, observed, kafka, policy, ready_since)
+        samples = await self._sample(cluster, observed, kafka, record, str(canary and canary.ready_since))
         state = replace(state, samples=samples)
         if canary is None:
             return state
         if kafka.settings is None or record.broker not in kafka.settings.brokers or (samples and samples[-1].error):
             self._unseen_since[cluster.key] = unseen_since
             state = replace(state, unseen_seconds=(now - unseen_since).total_seconds())
-        # If Kafka's state is known, the snapshot already has the topics, and sends no request.
-        if kafka.state is not None and kafka.snapshot is not None and may_move_leaders(cluster.spec.config):
-            state = replace(state, awaiting_leadership=find_awaited_leaders((await kafka.snapshot.topics()).values()))
         pod = objects.get("Pod", names.pod(canary.node.name))
         return replace(state, pod_uid=pod["metadata"]["uid"] if pod else None)
 
     async def _sample(
-        self,
-        key: Key,
-        record: SettingsTrial,
-        observed: ObservedCluster,
-        kafka: KafkaView,
-        policy: Upgrade,
-        ready_since: datetime | None,
+        self, cluster: Cluster, observed: ObservedCluster, kafka: KafkaView, record: SettingsTrial, since: str
     ) -> Sequence[ClientSample]:
-        """The samples before a broker is chosen, or those since it has the limits and has last become ready."""
+        """The samples before a broker is chosen, or those with the limits, ``since`` it has last become ready."""
+        key, policy = cluster.key, cluster.spec.upgrade or Upgrade()
         brokers = [node for node in observed.desired.nodes if node.is_broker]
         if kafka.snapshot is None or (record.broker is not None and record.pod_uid is None):
             return ()
@@ -145,7 +130,7 @@ class SettingsTrials:
             seconds = seconds_of_client_baseline(policy)
             return await self._sampler.sample_baseline(key, brokers, kafka.snapshot, record.started_at, seconds)
         offsets, seconds = recall_steady_offsets(record.baseline), policy.canary.soak_seconds
-        return await self._sampler.sample_soak(key, brokers, kafka.snapshot, str(ready_since), offsets, seconds)
+        return await self._sampler.sample_soak(key, brokers, kafka.snapshot, since, offsets, seconds)
 
     async def _carry_out(self, cluster: Cluster, step: TrialStep) -> bool:
         """Store the step's record, and give its broker the limits that go with it. Returns True, unless it raises."""
@@ -173,9 +158,9 @@ class SettingsTrials:
     async def _remove_leftovers(self, cluster: Cluster, kafka: KafkaView) -> None:
         """Remove the limits of a trial whose record is lost, as in a restore from a backup."""
         record = cluster.status.settings_trial
+        on_trial = {record.broker: record.values} if record and record.is_open else {}
         for broker, keys in kafka.settings.tried.items() if kafka.settings else ():
-            is_on_trial = record is not None and record.is_open and record.broker == broker
-            if leftovers := keys - (record.values.keys() if record and is_on_trial else set()):
+            if leftovers := keys.difference(on_trial.get(broker, ())):
                 await self._remove(cluster, broker, leftovers)
 
     async def _remove(self, cluster: Cluster, broker: int, keys: Iterable[str]) -> None:
@@ -193,7 +178,5 @@ class SettingsTrials:
         patch = conditions.merge_patch(before.manifest() if before else {}, record.manifest())
         await conditions.write_fields(self._context, cluster, {"settingsTrial": patch})
         if before is None or before.phase is not record.phase:
-            is_failure = record.phase in (UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK)
-            self._context.events.publish(
-                cluster, "Warning" if is_failure else "Normal", PHASES[record.phase], step.message
-            )
+            is_bad = record.phase in (UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK)
+            self._context.events.publish(cluster, "Warning" if is_bad else "Normal", PHASES[record.phase], step.message)

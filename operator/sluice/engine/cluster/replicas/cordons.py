@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 
 from sluice.api.body import spec_of
 from sluice.engine.cluster.broker_overrides import remove_through_controllers
@@ -22,18 +23,8 @@ _LOG = logging.getLogger(__name__)
 UncordonStopped = Callable[[Context, ConnectionSettings, Sequence[str], int], Awaitable[None]]
 """Lifts the cordon of a broker that is down, through the controllers with these addresses."""
 
-
-async def uncordon_through_controllers(
-    context: Context, settings: ConnectionSettings, addresses: Sequence[str], broker: int
-) -> None:
-    """Remove a stopped broker's cordon.
-
-    The broker then starts without a cordon. Until it does, the controllers go by its last heartbeat.
-
-    Raises:
-        KafkaError: none of the controllers is active and answers, or it refuses.
-    """
-    await remove_through_controllers(context, settings, addresses, broker, list(cordons.LIFT))
+uncordon_through_controllers: UncordonStopped = partial(remove_through_controllers, keys=list(cordons.LIFT))
+"""The broker then starts without a cordon. Until it does, the controllers go by its last heartbeat."""
 
 
 @dataclass

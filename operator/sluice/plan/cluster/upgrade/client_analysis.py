@@ -28,7 +28,7 @@ from sluice.api.upgrade import UpgradeBaseline
 from sluice.plan.cluster.upgrade.baseline import recall_failure_rates, recall_steady_offsets
 from sluice.plan.cluster.upgrade.client_counters import FailureKind
 from sluice.plan.cluster.upgrade.client_refusals import ClientRefusal, find_refusals, measure_failure_rates
-from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset, count_sampled_seconds, select_latest
+from sluice.plan.cluster.upgrade.client_samples import ClientSample, count_sampled_seconds, select_latest
 from sluice.plan.cluster.upgrade.client_silences import ClientSilence, describe_silences, find_silences, has_grown
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
 from sluice.plan.text import format_count, join_some, name_items
@@ -63,7 +63,7 @@ def assess_clients(
     stopped = [
         silence
         for silence in silences
-        if any(_is_served_by(samples[-1], offset, upgraded) for offset in silence.offsets)
+        if any(samples[-1].is_served_by(offset, upgraded) for offset in silence.offsets)
         and (is_paused or (is_canary and (silence.noun, silence.name) not in in_use))
     ]
     if not (refusals or local or stopped):
@@ -138,17 +138,13 @@ def _find_served(
     return {
         offset.subject
         for offset in recall_steady_offsets(baseline)
-        if _is_served_by(samples[-1], offset, upgraded) and has_grown(samples, offset)
+        if samples[-1].is_served_by(offset, upgraded) and has_grown(samples, offset)
     }
 
 
 def _name_subjects(subjects: Collection[tuple[str, str]]) -> str:
     by_noun = {noun: sorted(name for kind, name in subjects if kind == noun) for noun in ("topic", "group")}
     return " and ".join(name_items(noun, names) for noun, names in by_noun.items() if names)
-
-
-def _is_served_by(sample: ClientSample, offset: WatchedOffset, brokers: Collection[int]) -> bool:
-    return sample.leaders.get(offset.place) in brokers or sample.coordinators.get(offset.group) in brokers
 
 
 def _name_brokers(brokers: Collection[int]) -> str:

@@ -57,6 +57,10 @@ class ClientSample:
     coordinators: Mapping[str, int] = field(default_factory=dict)
     error: str = ""
 
+    def is_served_by(self, offset: WatchedOffset, brokers: Collection[int]) -> bool:
+        """Whether one of the brokers leads the offset's partition, or coordinates its group."""
+        return self.leaders.get(offset.place) in brokers or self.coordinators.get(offset.group) in brokers
+
 
 def choose_topics(topics: Iterable[TopicDescription], sizes: Mapping[str, int]) -> list[TopicDescription]:
     """The clients' topics that are sampled. The largest come first, because a busy topic is rarely small."""

@@ -5,7 +5,7 @@ rolled back at once. If anything else could explain that, the trial is *reverted
 """
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import partial
@@ -33,7 +33,6 @@ class ObservedTrial:
         settings: the brokers' settings; None if Kafka doesn't respond.
         tightened: the limits of the spec that the brokers don't have yet.
         pod_uid: of the present pod of the trial's broker.
-        awaiting_leadership: ids of the brokers that are about to be elected for partitions that they usually lead.
         unseen_seconds: for how long the trial's broker has been ready, while it or the offsets couldn't be read.
     """
 
@@ -45,7 +44,6 @@ class ObservedTrial:
     retry: str | None = None
     accept: str | None = None
     pod_uid: str | None = None
-    awaiting_leadership: Collection[int] = ()
     samples: Sequence[ClientSample] = ()
     unseen_seconds: float | None = None
 
@@ -111,8 +109,7 @@ def _progress(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now:
     if state.is_upgrading:
         return end_trial(record, UpgradePhase.REVERTED, "an upgrade goes first", now)
     disturbances = ", ".join(list_trial_disturbances(record, state))
-    before = record.baseline
-    if record.broker is None or before is None:
+    if record.broker is None or record.baseline is None:
         return TrialStep(record, disturbances) if disturbances else _choose_broker(record, state, policy, now)
     if disturbances:
         return end_trial(record, UpgradePhase.REVERTED, disturbances, now)
@@ -123,7 +120,7 @@ def _progress(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now:
     if record.pod_uid is not None and tried is not None and tried != set(record.values):
         return end_trial(record, UpgradePhase.REVERTED, f"broker {record.broker} has lost the limits", now)
     canary = next(member for member in state.members if member.node.id == record.broker)
-    return _watch_broker(record, canary, state, policy, now) or _soak(record, before, canary, state, policy, now)
+    return _watch_broker(record, canary, state, policy, now) or _soak(record, canary, state, policy, now)
 
 
 def _choose_broker(record: SettingsTrial, state: ObservedTrial, policy: Upgrade, now: datetime) -> TrialStep:
@@ -163,15 +160,10 @@ def _watch_broker(
 
 
 def _soak(
-    record: SettingsTrial,
-    before: UpgradeBaseline,
-    canary: UpgradeNode,
-    state: ObservedTrial,
-    policy: Upgrade,
-    now: datetime,
+    record: SettingsTrial, canary: UpgradeNode, state: ObservedTrial, policy: Upgrade, now: datetime
 ) -> TrialStep:
     """Judge the clients whenever the broker has the limits. Only a pass has to wait for a whole soak."""
-    broker, seconds = canary.node.id, policy.canary.soak_seconds
+    broker, seconds, before = canary.node.id, policy.canary.soak_seconds, record.baseline or UpgradeBaseline()
     end = datetime.fromisoformat(record.soak_since) + timedelta(seconds=seconds) if record.soak_since else None
     is_over = end is not None and now > end
     others = find_compared_brokers(state.members)[1] - {broker}
@@ -181,16 +173,24 @@ def _soak(
         return _roll_back(record, clients.verdict.why)
     if record.outdated_pod == state.pod_uid:
         return TrialStep(record, f"{canary.node.name} has to restart, so that its clients connect again", restarts=True)
+    if state.samples and _has_lost_clients(broker, before, state.samples[-1]):
+        why = f"broker {broker} has to lead its partitions again. To skip the trial, run kubectl sluice upgrade accept"
+        return TrialStep(record.model_copy(update={"soak_since": None}), why)
     if end is None:
-        is_late = now - (canary.ready_since or now) > timedelta(seconds=policy.progress_deadline_seconds)
-        is_behind = state.kafka is None or count_lagging_replicas(state.members, state.kafka)[broker]
-        if is_behind or (broker in state.awaiting_leadership and not is_late):
-            return TrialStep(record, f"{canary.node.name} doesn't lead its partitions again yet")
+        if state.kafka is None or count_lagging_replicas(state.members, state.kafka)[broker]:
+            return TrialStep(record, f"{canary.node.name} is catching up")
         return TrialStep(record.model_copy(update={"soak_since": format_time(now)}), f"observing broker {broker}")
     if not is_over or not clients.conclusive or state.unseen_seconds is not None:
         return TrialStep(record, f"Sluice is observing the clients of broker {broker} until {format_time(end)}")
     result = "; ".join(clients.verdict.why)
     return _apply(record.model_copy(update={"clients": result}), f"the check has passed: {result}", now)
+
+
+def _has_lost_clients(broker: int, before: UpgradeBaseline, sample: ClientSample) -> bool:
+    """Whether the broker had steady clients, and only others have them now, so that a pass would prove nothing."""
+    steady = baseline.recall_steady_offsets(before) & sample.offsets.keys()
+    had_clients = baseline.recall_canary_ranks(before).get(broker)
+    return bool(had_clients and steady) and not any(sample.is_served_by(offset, {broker}) for offset in steady)
 
 
 def _apply(record: SettingsTrial, why: str, now: datetime) -> TrialStep:
