@@ -63,6 +63,12 @@ def test_a_canary_whose_topic_has_fallen_silent_continues_when_the_records_come_
         assert _list_setbacks(simulation) == {"ClientsFailing"}
 
 
+def test_a_second_change_is_not_blamed_for_a_job_that_ended_before_it():
+    with story("operations", 1) as simulation:
+        simulation.verdicts.change_again_after_job()
+        assert _list_setbacks(simulation) == set()
+
+
 def test_a_second_change_does_not_hide_a_silent_topic():
     with story("operations", 1) as simulation:
         simulation.verdicts.edit_paused_upgrade(change="blocked connections", edit="unrelated")

@@ -406,6 +406,20 @@ class Verdicts(Subject):
             self._watch(promise, lambda: len(cluster.restarts) > 2, self._patience + PROMPTLY)
         self.finish_upgrade(may_have_paused=False)
 
+    def change_again_after_job(self):
+        """A job ends after the canary of one change has passed, and a second change follows in mid-upgrade."""
+        cluster = self._cluster
+        self.begin_episode()
+        self._clients.add_producer("exports", cluster.list_brokers())
+        self.start(Behavior(), steps=[{"count": 1, "soakSeconds": 600}])
+        self.require_verdict(PASSED)
+        cluster.pass_time(PROMPTLY, jumps=(SAMPLE_INTERVAL,))
+        self._disturb("job ends", None)
+        cluster.restarts.clear()
+        self.start(Behavior())
+        self.require_verdict(PASSED, "a canary isn't blamed for a job that ended before its change")
+        self.finish_upgrade(may_have_paused=False)
+
     def _set_background(self, background):
         clients, candidate = self._clients, self._cluster.list_candidates()[0]
         if background == "bursts":

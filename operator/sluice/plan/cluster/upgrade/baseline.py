@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 from statistics import median
 from typing import Final
 
-from sluice.api.upgrade import NodeBaseline, SteadyOffsets, Upgrade, UpgradeBaseline
+from sluice.api.upgrade import NodeBaseline, SteadyOffsets, Upgrade, UpgradeBaseline, UpgradeStatus
 from sluice.plan.cluster.nodes.node_and_kafka_state import NodeState
 from sluice.plan.cluster.upgrade.client_refusals import Rates, measure_failure_rates
 from sluice.plan.cluster.upgrade.client_samples import (
@@ -79,6 +79,13 @@ def needs_samples(baseline: UpgradeBaseline | None, policy: Upgrade, now: dateti
         return False
     sampled_at = baseline.sampled_at if baseline else None
     return sampled_at is None or now - datetime.fromisoformat(sampled_at) > _FRESH_FOR
+
+
+def inherit_baseline(unfinished: UpgradeStatus) -> UpgradeBaseline | None:
+    """The baseline for a second change. It is sampled again, unless the first change may have silenced clients."""
+    if unfinished.baseline is None or not unfinished.clients or unfinished.clients_failing_since:
+        return unfinished.baseline
+    return unfinished.baseline.model_copy(update={"sampled_at": None})
 
 
 def has_enough_samples(samples: Sequence[ClientSample], client_seconds: int) -> bool:

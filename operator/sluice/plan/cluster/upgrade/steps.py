@@ -181,6 +181,7 @@ def _begin_upgrade(
     what = unfinished.what if unfinished else None
     if outdated:
         what = outdated[0].why_target
+    before = baseline.inherit_baseline(unfinished) if unfinished else baseline.measure_latencies(state.measured_before)
     return UpgradeStatus(
         phase=UpgradePhase.PROGRESSING,
         target=state.target,
@@ -191,7 +192,7 @@ def _begin_upgrade(
         to_version=state.to_version,
         started_at=format_time(now),
         nodes=track_upgraded_nodes(state.all_nodes, unfinished.nodes if unfinished else (), state.kafka, policy, now),
-        baseline=unfinished.baseline if unfinished else baseline.measure_latencies(state.measured_before),
+        baseline=before,
         retry=state.retry,
     )
 
@@ -309,13 +310,15 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
 
 def _sample_baseline(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision | None:
     """The next step of sampling the cluster before the first broker gets the change; None if the node may restart."""
-    if has_changed_broker(state.members) or state.is_cluster_broken:
+    # Once a broker has the change, new samples would hide the silences that it causes.
+    is_inherited = bool(record.baseline and record.baseline.steady_offsets and not record.baseline.sampled_at)
+    if (has_changed_broker(state.members) and not is_inherited) or state.is_cluster_broken:
         return None
     _, brokers = find_compared_brokers(state.members)
     awaits_probe = state.has_probe and not baseline.has_own_latencies(record.baseline, brokers)
     if not baseline.needs_samples(record.baseline, policy, now, awaits_probe=awaits_probe):
         return None
-    client_seconds = seconds_of_client_baseline(policy) if len(brokers) > 1 else 0
+    client_seconds = seconds_of_client_baseline(policy) if len(brokers) > 1 or is_inherited else 0
     with_latencies = baseline.add_latencies(record.baseline, state.measured_before)
     # The probe of an operator that has just started needs a few rounds, also if there are no clients to sample.
     is_probe_done = (
