@@ -12,6 +12,7 @@ from sluice.engine.restore.targets import (
     read_own_defaults,
 )
 from sluice.engine.standby.step import StandbyPass
+from sluice.engine.topic.min_isr_changes import check_min_isr_changes
 from sluice.plan.erasure.compaction_settings import LOWERED
 from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
@@ -54,14 +55,18 @@ async def apply_standby_settings(step: StandbyPass, found: Mapping[str, TopicDes
         await apply_standby_settings(step, found)
         return
 
+    minimums = {name: changed[IN_SYNC] for name, changed in changes.items() if IN_SYNC in changed}
+    waiting = await check_min_isr_changes(step.current.cluster, admin, minimums)
+    for name in waiting:
+        del changes[name][IN_SYNC]
     with step.collect_problems():
         raise_first_error(await admin.alter_topic_configs(_without_refused(changes, refused)))
-        if configs.keys() == found.keys():  # a broker may not know a new topic yet
+        if configs.keys() == found.keys() and not waiting:  # a broker may not know a new topic yet
             step.note_done("settings", topics)
     replicas = {name: topic.replication_factor for name, topic in found.items()}
     step.known.warnings["settings"] = warn_of_settings(
         [topics[name].as_restored() for name in sorted(found)], replicas, refused
-    )
+    ) + [problem.message for problem in waiting.values()]
 
 
 def _list_changes(
