@@ -83,10 +83,15 @@ def _explain_needless_acceptance(cluster: Cluster) -> str | None:
 
 
 def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | None:
-    """The reason that an upgrade action would have no effect on this cluster, or None."""
-    if _find_trial(act, cluster):
-        return None
+    """The reason that an upgrade action would have no effect on this cluster or is ambiguous, or None."""
     latest = cluster.status.upgrade
+    if trial := _find_trial(act, cluster):
+        if act is UpgradeAct.RETRY or latest is None or latest.phase is not UpgradePhase.ROLLED_BACK:
+            return None
+        return (
+            f"this could accept the rolled-back upgrade or {trial.what}. For the upgrade, first undo these limits in "
+            f"spec.config. For the limits, set the annotation {act.annotation}={trial.started_at}"
+        )
     if act is UpgradeAct.ACCEPT:
         return _explain_needless_acceptance(cluster)
     if act is UpgradeAct.ROLL:

@@ -1,11 +1,13 @@
 """What ``sluice upgrade`` asks for follows from the cluster's status alone."""
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import parse
+from sluice.api.settings_trial import SettingsTrial
 from sluice.cli.cluster_upgrade import (
     UpgradeAct,
     build_request_annotations,
@@ -70,3 +72,17 @@ def test_what_cannot_be_taken_back_is_named() -> None:
     )
     assert explain_needless_upgrade_act(UpgradeAct.RETRY, cluster("RolledBack")) is None
     assert explain_needless_upgrade_act(UpgradeAct.ROLL, cluster(None, current=False)) is None
+
+
+@pytest.mark.parametrize(("phase", "is_ambiguous"), [("RolledBack", True), ("Complete", False), (None, False)])
+def test_accepting_an_upgrade_does_not_give_untried_limits_to_all_brokers(
+    phase: str | None, is_ambiguous: bool
+) -> None:
+    trial = SettingsTrial.model_validate(
+        {"phase": "Progressing", "values": {"message.max.bytes": "10"}, "startedAt": "2026-11-25T00:10:00Z"}
+    )
+    trying = replace(cluster(phase), status=cluster(phase).status.model_copy(update={"settings_trial": trial}))
+
+    refusal = explain_needless_upgrade_act(UpgradeAct.ACCEPT, trying)
+
+    assert ("sluice.dev/upgrade-accept=2026-11-25T00:10:00Z" in (refusal or "")) == is_ambiguous
