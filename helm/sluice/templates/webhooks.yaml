@@ -126,8 +126,9 @@ webhooks:
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
   # Records who requests or approves a restore, a promotion or the opening of a standby. It also checks a new
-  # clientsStoppedFor value, because only the operator can reject that on a standby. Other changes to a MessagingCluster
-  # don't call this webhook.
+  # clientsStoppedFor value, because only the operator can reject that on a standby. An unconfirmed change of a
+  # listener calls it too, only so that the change is rejected while the validating webhook can't check it. Other
+  # changes to a MessagingCluster don't call this webhook.
   - name: guard-restores.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -148,6 +149,12 @@ webhooks:
           has(object.spec) && has(object.spec.bootstrapServices) &&
           object.spec.bootstrapServices.exists(entry, has(entry.clientsStoppedFor) &&
           !(has(oldObject.spec.bootstrapServices) && entry in oldObject.spec.bootstrapServices))) ||
+          (oldObject != null && has(oldObject.spec.listeners) && has(object.spec) && has(object.spec.listeners) &&
+          oldObject.spec.listeners.exists(before,
+          !(has(object.spec.allowListenerOutage) && before.name in object.spec.allowListenerOutage) &&
+          !object.spec.listeners.exists(after,
+          ['name', 'port', 'type', 'authentication', 'tls', 'oidc', 'advertisedHost', 'nodePorts', 'tlsRoute'].all(key,
+          key in before ? (key in after && before[key] == after[key]) : !(key in after))))) ||
           ['requested-by', 'approve', 'break-glass', 'approved-by', 'glass-broken-by'].exists(name,
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?

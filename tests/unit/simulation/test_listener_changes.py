@@ -43,6 +43,23 @@ def test_a_first_list_of_listeners_does_not_silently_replace_the_default_listene
         assert simulation.edit(CLUSTER, {"listeners": [{"name": "tls", "port": 9093}]})
 
 
+def test_cutting_off_clients_needs_a_confirmation_even_while_the_operator_is_away():
+    tls, other = {"name": "tls", "port": 9093}, {"name": "other", "port": 9094}
+    with story("production", SEED) as simulation:
+        simulation.operator_stays_away = True
+
+        simulation.operator.kill()
+
+        assert not simulation.edit(CLUSTER, {"listeners": [other]})
+        assert not simulation.edit(CLUSTER, {"listeners": [tls | {"port": 9095}]})
+        assert "no endpoints available" in simulation.notices[-1].text
+        assert simulation.edit(CLUSTER, {"listeners": [other, tls]})
+        assert simulation.edit(CLUSTER, {"listeners": [tls], "allowListenerOutage": ["other"]})
+        simulation.operator_stays_away = False
+        simulation.start_operator()
+        simulation.cluster.settle()
+
+
 def test_a_renamed_listener_keeps_its_clients_through_a_rollback_and_hands_them_over_in_the_end():
     with story("production", SEED) as simulation:
         old = simulation.listeners.list_published()

@@ -836,7 +836,11 @@ webhooks:
       && has(object.spec) && !has(object.spec.restoreFrom) && oldObject.?status.?restore.?standby.?state.orValue(''Promoted'')
       != ''Promoted'') || (oldObject != null && (has(oldObject.spec.restoreFrom) || (has(oldObject.status) && has(oldObject.status.restore)))
       && has(object.spec) && has(object.spec.bootstrapServices) && object.spec.bootstrapServices.exists(entry, has(entry.clientsStoppedFor)
-      && !(has(oldObject.spec.bootstrapServices) && entry in oldObject.spec.bootstrapServices))) || [''requested-by'', ''approve'',
+      && !(has(oldObject.spec.bootstrapServices) && entry in oldObject.spec.bootstrapServices))) || (oldObject != null &&
+      has(oldObject.spec.listeners) && has(object.spec) && has(object.spec.listeners) && oldObject.spec.listeners.exists(before,
+      !(has(object.spec.allowListenerOutage) && before.name in object.spec.allowListenerOutage) && !object.spec.listeners.exists(after,
+      [''name'', ''port'', ''type'', ''authentication'', ''tls'', ''oidc'', ''advertisedHost'', ''nodePorts'', ''tlsRoute''].all(key,
+      key in before ? (key in after && before[key] == after[key]) : !(key in after))))) || [''requested-by'', ''approve'',
       ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : ''''))'
