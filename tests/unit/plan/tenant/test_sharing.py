@@ -13,7 +13,7 @@ from sluice.plan.group.hidden_records import explain_hidden_records
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.tenant.sharing import describe_unlisted_namespaces, explain_new_sharing
-from tests.unit.plan.tenant.test_tenants import body, copy, user
+from tests.unit.plan.tenant.tenant_objects import body, copy, user
 
 SHOP = {"namespace": "shop", "prefixes": ["shop."]}
 BILLING = {"namespace": "billing", "prefixes": ["billing."]}

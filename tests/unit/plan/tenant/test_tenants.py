@@ -16,16 +16,9 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import find_owners
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.tenant.used_names import FIELDS
+from tests.unit.plan.tenant.tenant_objects import Body, body, copy, user
 
-Body = dict[str, Any]
-DEMO = {"name": "demo", "namespace": "kafka"}
 TENANTS = {"shop": ["shop."], "billing": ["billing.", "invoices."]}
-
-
-def body(kind: str, namespace: str, name: str = "shop.a", **spec: Any) -> Body:
-    metadata = {"namespace": namespace, "name": name, "uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
-    reference = {} if kind == "MessagingCluster" else {"clusterRef": DEMO}
-    return {"kind": kind, "metadata": metadata, "spec": reference | spec}
 
 
 def cluster_body(tenants: dict[str, list[str]] = TENANTS, name: str = "demo", allowed: str = "*") -> Body:
@@ -48,15 +41,6 @@ def cluster(tenants: dict[str, list[str]] = TENANTS, name: str = "demo") -> Clus
 
 def refusal(new: Body, old: Body | None = None) -> str:
     return "; ".join(list_refusals(new, old, ClusterView(cluster=cluster())))
-
-
-def user(namespace: str, resource: str, name: str | None, **more: Any) -> Body:
-    acl = {"resource": resource, "operations": ["Describe"], **({"name": name} if name else {}), **more}
-    return body("User", namespace, f"{namespace}.app", acls=[acl])
-
-
-def copy(**more: Any) -> Body:
-    return body("ReplayJob", "shop", **{"source": {"topic": "shop.a"}, "target": {"topic": "shop.b"}, **more})
 
 
 def _texts(schema: Body, path: str) -> Iterator[tuple[str, Body]]:
