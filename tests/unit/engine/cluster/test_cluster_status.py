@@ -120,7 +120,8 @@ async def test_a_cluster_of_one_node_doesnt_count_its_nodes(world):
     assert message.startswith("the only node is still to be restarted")
 
 
-async def test_without_spec_keys_the_nodes_certificates_are_shown_before_the_ca_that_outlives_them(world):
+async def test_without_keys_the_nodes_certificates_are_shown_before_the_ca_that_outlives_them(world):
+    world.merge(DEMO, {"spec": {"image": "example.com/kafka:unchecked"}})
     status = build_status(world, ClusterReport.before_kafka(await apply_pools(world, make_pool(3))))
     now = world.context.clock()
     body = {"kind": "MessagingCluster", "metadata": {"namespace": "ns", "name": "demo"}, "status": status.manifest()}
