@@ -140,8 +140,10 @@ async def test_errors_of_all_namespaces_are_returned_and_stop_no_other_object(wo
     assert (undo, world.find_keys("Topic")) == (["b"], [hidden.key])
 
 
-@pytest.mark.parametrize(("finalizer", "undone"), [(finalizer_of("MessagingCluster"), ["tracked"]), ("other/one", [])])
-async def test_a_deleted_cluster_cleans_up_only_the_users_that_it_waits_for(world, finalizer, undone):
+@pytest.mark.parametrize(
+    ("finalizer", "undone"), [(finalizer_of("MessagingCluster"), ["tracked", "plain"]), ("other/one", [])]
+)
+async def test_a_deleted_cluster_cleans_up_its_users_only_if_it_waits_for_them(world, finalizer, undone):
     users = [put_deleted(world, "tracked", kind="User", annotations=TRACKED), put_deleted(world, "plain", kind="User")]
     world.merge(CLUSTER, {"metadata": {"finalizers": [finalizer]}})
     world.delete(CLUSTER)
