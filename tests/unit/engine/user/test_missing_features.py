@@ -93,7 +93,8 @@ async def test_a_password_is_revoked_on_a_kafka_without_quotas(restrict):
     await world.settle(key)
     assert world.status(key)["revoke"] == "1"
     assert not find_mechanisms(world, leaked)
-    assert len(world.acls) == 1
+    successor = world.status(key)["login"]["name"]
+    assert sorted(acl.principal for acl in world.acls) == ["LastRevocation:shop", f"User:{successor}"]
 
 
 @pytest.mark.parametrize("restrict", [remove, deny])
