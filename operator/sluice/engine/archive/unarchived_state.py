@@ -24,18 +24,18 @@ async def find_unarchived_state(scan: ArchiveScan) -> None:
     }
     applications = find_streams_applications(readers, names)
     if applications:
-        applications = await _confirm(scan.admin, applications, readers)
+        applications = await confirm_applications(scan.admin, applications, readers)
     message = describe_unarchived_state(applications, scan.archive.spec.topics.prefixes)
     scan.selection = replace(selection, unarchived_state=message)
 
 
-async def _confirm(
+async def confirm_applications(
     admin: KafkaAdmin, suspected: list[StreamsApplication], readers: Collection[str]
 ) -> list[StreamsApplication]:
     """Check with Kafka which of the Streams applications that were ``suspected`` from topic names are real.
 
-    Topics that belong to other groups, or that only have a similar name, are left out. ``readers`` are the groups with
-    committed offsets in archived topics, and only their applications are returned.
+    Topics that belong to other groups, or that only have a similar name, are left out. Only the applications of the
+    groups in ``readers`` are returned.
     """
     names = [topic for each in suspected for topic in (*each.changelogs, *each.repartitions)]
     try:

@@ -15,6 +15,7 @@ from sluice.archive.errors import ArchiveError, ArchiveKeyError, DamagedArchiveE
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
 from sluice.engine.archive.handover.observation import Topics, read_logs, select_client_topics
 from sluice.engine.archive.handover.report import explain_unclosable
+from sluice.engine.archive.unarchived_state import confirm_applications
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditFact
@@ -28,6 +29,7 @@ from sluice.plan.handover.status_messages import build_handover_status
 from sluice.plan.handover.stranded import choose_lasting_acls, find_stranded
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby.handover import HandoverStage, LossReport
+from sluice.plan.streams_applications import find_streams_applications, has_internal_name
 
 logger = logging.getLogger(__name__)
 
@@ -85,6 +87,7 @@ async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None
         except DamagedArchiveError, ArchiveKeyError, NewerFormatError:  # the user needs the count to copy records
             replaced, is_compared = {}, agreement.handover.final is not None
         loss = LossReport(is_closable, find_stranded(logs, copied, replaced, ()), is_compared)
+        await _add_state_of_new_applications(agreement, topics)
         await _record_loss(agreement, loss, closure_message)
     else:
         loss = LossReport(
@@ -148,6 +151,25 @@ async def release_previous_primary(context: Context, archive: Archive) -> None:
         )
         logger.warning("%s: %s", archive.key, message)
         context.events.publish(archive, "Warning", Reason.DEMOTED, message)
+
+
+async def _add_state_of_new_applications(agreement: PrimaryAgreement, topics: Topics) -> None:
+    """After a failover, also list the state of Streams applications that started after the standby's restore point.
+
+    The standby knows none of their groups. They start again on the new primary, so a replay would count input twice.
+    """
+    handover, admin = agreement.handover, agreement.scan.admin
+    names = [name for name in topics if has_internal_name(name) and name not in handover.state_topics]
+    if handover.final is not None or not names:
+        return
+    try:
+        groups = await admin.list_groups()
+    except KafkaRefusedError:  # the user needs the count to copy records
+        return
+    if suspected := find_streams_applications(groups, names):
+        applications = await confirm_applications(admin, suspected, groups)
+        found = {name for each in applications for name in (*each.changelogs, *each.repartitions)}
+        await agreement.write(replace(handover, state_topics=tuple(sorted(found.union(handover.state_topics)))))
 
 
 async def _record_loss(agreement: PrimaryAgreement, loss: LossReport, state: str) -> None:
