@@ -55,6 +55,7 @@ def hold_back(simulation):
 
 def test_a_node_is_restarted_by_the_name_of_its_pod_and_the_audit_log_has_the_user_and_the_reason():
     with small_cluster() as simulation:
+        simulation.cluster.nodes.usual.first_start = 5  # longer than the command's pause between two looks
         result = restart(simulation, "pod/demo-nodes-2-0", "--reason", "it leaks file handles")
         assert (result.exit_code, result.stdout) == (0, "demo-nodes-2 has restarted, and has caught up\n")
         assert "restarting demo-nodes-2" in result.stderr

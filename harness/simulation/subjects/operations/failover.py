@@ -13,8 +13,6 @@ from harness.simulation.subjects.production.machines import find_claim_name
 _NOTICE_SECONDS = 120
 """Time in which Kubernetes and the operator notice that a machine is lost."""
 _REASON = "the disk is lost, INC-4711"
-_RENEWAL_SECONDS = 250 * 86_400
-"""Certificates are renewed after two thirds of a year."""
 
 
 class Failovers(Subject):
@@ -154,7 +152,8 @@ class Failovers(Subject):
             put_back()
         else:
             self._nodes.without_machine.update(brokers)
-            self.simulation.skip(_RENEWAL_SECONDS, looks=1)
+            # Nodes reload all their other certificates without a restart.
+            self.simulation.annotate(CLUSTER, {"sluice.dev/rotate-quorum-ca": str(self.simulation.now)})
         cluster.pass_time(5 * 3600, jumps=(70, 3700))
         away = [node for node in brokers if not cluster.is_serving(node)]
         promise = "restarts go on without one node that doesn't come back, and wait at the second"
