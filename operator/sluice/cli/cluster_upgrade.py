@@ -5,6 +5,7 @@ from typing import Final
 
 import typer
 
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.objects import Cluster
 from sluice.api.settings_trial import SettingsTrial
@@ -90,7 +91,8 @@ def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | Non
             return None
         return (
             f"this could accept the rolled-back upgrade or {trial.what}. For the upgrade, first undo these limits in "
-            f"spec.config. For the limits, set the annotation {act.annotation}={trial.started_at}"
+            f"spec.config. For the limits, run {ANNOTATE_COMMAND} -n {cluster.namespace} messagingcluster "
+            f"{cluster.name} {act.annotation}={trial.started_at} --overwrite"
         )
     if act is UpgradeAct.ACCEPT:
         return _explain_needless_acceptance(cluster)
