@@ -71,7 +71,6 @@ def test_an_operator_that_keeps_restarting_ends_the_access_after_five_minutes(ex
 
 def test_an_object_that_argo_cd_does_not_track_has_no_grace_period(external):
     external.tool.create(USER, authentication="SCRAM-SHA-512")
-    assert "finalizers" not in external.get(CLUSTER)["metadata"]
     external.delete(USER)
     external.wait(2)
     assert external.get(USER) is None

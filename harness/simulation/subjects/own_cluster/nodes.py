@@ -265,8 +265,10 @@ class PlayedNodes:
             self.loaded[node] = new
 
     def _answer_as_image(self, request, version, principal, node):
-        """A change of a broker's configuration reloads its files."""
+        """A login acts as its User's principal, and a change of a broker's configuration reloads its files."""
         principal = OPERATOR_PRINCIPAL if principal == "User:sluice-operator" else principal  # as checks know it
+        if "~" in (principal or "") and (owner := self.find_principal(principal.removeprefix("User:"))):
+            principal = f"User:{owner}"
         if request.name.startswith("IncrementalAlterConfigs") and not request.validate_only:
             for resource in request.resources:
                 if resource.resource_type == 4 and resource.resource_name:
