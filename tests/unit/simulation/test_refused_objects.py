@@ -3,7 +3,9 @@
 import pytest
 
 from harness.simulation.history import story
+from harness.simulation.simulation import Simulation
 from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.own_cluster.cluster import OwnCluster
 from tests.unit.simulation.refusals import read_message, refuse
 
 SEED = 3
@@ -92,6 +94,18 @@ def test_volumes_grow_and_nodes_are_upgraded_while_a_finalizer_holds_a_deleted_o
         if name == "demo-cluster-ca":  # only a backup has the CA
             metadata = {field: saved["metadata"][field] for field in ("name", "namespace", "labels")}
             simulation.kubernetes.put({**saved, "metadata": metadata})
+
+
+@pytest.mark.parametrize("name", ["demo-clients-ca", "demo-quorum-ca"])
+def test_a_deleted_ca_that_only_a_finalizer_keeps_is_reported(name):
+    with Simulation((OwnCluster,), SEED) as simulation:
+        key = ("Secret", CLUSTER.namespace, name)
+        simulation.kubernetes.merge(*key, {"metadata": {"finalizers": ["example.com/protection"]}})
+
+        simulation.kubernetes.delete(*key)
+        simulation.wait(90)
+
+        assert f"Secret {name} is being deleted" in read_message(simulation)
 
 
 @pytest.mark.parametrize(

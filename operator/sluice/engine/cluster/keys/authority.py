@@ -188,6 +188,12 @@ class KeySecret:
             self.subject, self._objects.cluster.annotations, self.history, self.before, renew_at, now
         )
 
+    def report_deletion(self) -> None:
+        """Add a problem to the cluster if only a finalizer keeps the Secret. No write would notice that for years."""
+        body = self._objects.get("Secret", self.name)
+        if body is not None and self._objects.is_ours(body) and "deletionTimestamp" in body["metadata"]:
+            self._objects.refuse_foreign(body)
+
     async def write(self, changes: Mapping[str, str | None], history: RotationHistory | None = None) -> None:
         """Set or remove (None) values, if the Secret is still as it was seen. Other values stay."""
         values = {key: value for key, value in changes.items() if value is not None}
@@ -256,6 +262,7 @@ class WantedAuthority:
         """
         now = self._context.clock()
         secret = self.secret
+        secret.report_deletion()
         if not secret.exists:
             if signing is not None:
                 message = (

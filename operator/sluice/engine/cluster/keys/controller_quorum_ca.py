@@ -53,6 +53,7 @@ class QuorumKeys:
         """Create the CA and its successor, if they are missing. Returns both certificates."""
         now = self._context.clock()
         secret = self.secret
+        secret.report_deletion()
         if not secret.exists:
             await secret.write(
                 key_pair_data(self._create_authority(now, 1)) | key_pair_data(self._create_authority(now, 2), "next")
