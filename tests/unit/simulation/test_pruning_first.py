@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from harness.simulation.simulation import Simulation
-from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster, share_without_tenants
 from harness.simulation.themes import THEMES
 from sluice.api.objects import Key
 
@@ -228,9 +228,14 @@ def count_acl_requests(simulation, seconds):
     return sum(call.args[0].api == "DescribeAcls" for call in hook.call_args_list)
 
 
-@pytest.mark.parametrize(("has_principal", "most_requests"), [(False, 0), (True, 30)])
-def test_users_that_wait_for_the_names_of_secrets_do_not_each_list_all_acls(has_principal, most_requests):
+@pytest.mark.parametrize(
+    ("has_principal", "has_tenants", "most_requests"), [(False, True, 0), (True, False, 30), (True, True, 36)]
+)
+def test_users_that_wait_for_the_names_of_secrets_do_not_each_list_all_acls(has_principal, has_tenants, most_requests):
+    """The Users are retried together 12 times a minute. With tenants, each attempt also looks for forbidden ACLs."""
     with Simulation((ExternalCluster,), WITHOUT_KEYS) as simulation:
+        if not has_tenants:
+            share_without_tenants(simulation)
         users = [USER._replace(name=f"app-{number}") for number in range(6)]
         for user in users:
             if has_principal:
