@@ -1,7 +1,7 @@
 """Stories of a Streams application that has only just started when its region is lost."""
 
 from harness.simulation.history import story
-from harness.simulation.subjects.applications.sites import CHANGELOG, PRICER
+from harness.simulation.subjects.applications.sites import CHANGELOG, PRICER, REPARTITION
 
 
 def fail_over(seconds):
@@ -19,7 +19,8 @@ def fail_over(seconds):
 def test_a_failover_to_the_first_restore_point_of_an_application_reports_its_newer_state():
     result = fail_over(seconds=4)
 
-    assert result["standby"]["incomplete"] == [CHANGELOG]
+    # The repartition topic isn't ahead in every run. If it is, the story's comparison requires it in the list.
+    assert result["standby"]["incomplete"] in ([CHANGELOG], [REPARTITION, CHANGELOG])
     assert any("newer than the consumer groups' offsets" in warning for warning in result["warnings"])
 
 
