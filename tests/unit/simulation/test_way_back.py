@@ -36,7 +36,7 @@ def apply_as_standby(sites, site, prefixes):
     cluster, archive = region.manifests[CLUSTER], region.manifests[ARCHIVE]
     for key in (ARCHIVE, CLUSTER):
         region.delete(key)
-        assert sites.wait_until(lambda key=key: region.get(key) is None, 30)
+        assert sites.wait_until(lambda key=key: region.get(key) is None, 60)  # a cluster may wait 30 s for its Users
     for acl in [acl for acl in kafka.acls if acl.permission == "Deny"]:
         kafka.remove_acl(acl)
     delete_topics(site, prefixes)
