@@ -51,7 +51,8 @@ def collect_uids(region):
 
 
 def delete_everything(region, *, force):
-    for kind in sorted(KINDS, key=lambda kind: kind == "MessagingCluster"):
+    # Retained volumes outlive their cluster, and the operator protects their namespace until they are deleted too.
+    for kind in (*sorted(KINDS, key=lambda kind: kind == "MessagingCluster"), "PersistentVolumeClaim"):
         for body in list(region.kubernetes.peek_all(kind)):
             region.kubernetes.delete(kind, body["metadata"]["namespace"], body["metadata"]["name"], force=force)
         region.run(asyncio.sleep(5))
