@@ -243,7 +243,8 @@ async def test_a_namespace_with_a_retained_volume_can_be_deleted_only_after_the_
 
     assert await here.reconcilers["RetentionHold"].reconcile([POLICY]) == {}
     await eventually(lambda: _protected(kubeconfig, here.namespace), "the policy is in effect")
-    command = (await refused(here, "v1", namespace)).partition("run: kubectl ")[2].split()
+    refusal = (await refused(here, "v1", namespace)).removesuffix(" (HTTP 403)")
+    command = refusal.partition("run: kubectl ")[2].split()
     assert command[:4] == ["-n", here.namespace, "delete", "pvc"]
 
     await asyncio.to_thread(subprocess.run, [binaries.kubectl(), f"--kubeconfig={kubeconfig}", *command], check=True)
