@@ -1,5 +1,6 @@
 """The operator dies after each of its writes, on a real API server; the outcome is that of an undisturbed one."""
 
+import json
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -38,7 +39,7 @@ class Witness:
     """Everything that a node could ever have been formatted with, or could have trusted."""
 
     clusters: set[str] = field(default_factory=set)
-    directories: set[str] = field(default_factory=set)
+    directories: set[frozenset[tuple[str, str]]] = field(default_factory=set)
     authorities: set[tuple[str, str]] = field(default_factory=set)
 
     async def record(self, world: World) -> None:
@@ -47,7 +48,9 @@ class Witness:
             data = decode_secret(secret)
             if secret["metadata"]["name"] == "demo-identity":
                 self.clusters.add(data["cluster-id"])
-                self.directories.add(data["directories"])
+                # Once the cluster has logins, another entry keeps releases without them from reading the Secret.
+                by_node = json.loads(data["directories"])
+                self.directories.add(frozenset(entry for entry in by_node.items() if entry[0].isdecimal()))
             if "clients-ca.pem" in data:
                 self.authorities.add((data["cluster-ca.pem"], data["clients-ca.pem"]))
         for claim in await world.list("PersistentVolumeClaim"):
